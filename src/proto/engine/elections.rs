@@ -34,7 +34,7 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId, InterfaceAddress,
-    NoticeKind, ResumeState, Slot, State, StepDown, SwitchoverRole,
+    NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -552,7 +552,7 @@ impl Elections {
         if cx.operator.admin().is_empty() || election.switchover_role() != SwitchoverRole::Idle {
             return;
         }
-        let Some((master, priority)) = election.master() else { return };
+        let Some(Peer { address: master, priority }) = election.master() else { return };
         let Some(before) = cx.operator.admin_mut().record_master(id, election.settings(), priority) else {
             return;
         };
@@ -620,7 +620,10 @@ impl Elections {
             MemberCommand::Refresh => self.run_instance(slot, cx, |_, _| {}),
             MemberCommand::LoseLease => self.run_election(slot, cx, Election::leave_without_lease),
             MemberCommand::YieldTo(peer, priority) => {
-                self.run_election(slot, cx, |one, now, out| one.yield_lease_to(now, (peer, priority), out))
+                let challenger = Peer { address: peer, priority };
+                self.run_election(slot, cx, |election, now, out| {
+                    election.yield_lease_to(now, challenger, out)
+                })
             }
             MemberCommand::Resign => self.run_election(slot, cx, Election::resign_for_services),
             MemberCommand::AllowVips => self.run_election(slot, cx, |one, _, out| one.allow_vips(out)),

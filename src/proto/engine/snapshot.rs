@@ -124,7 +124,7 @@ impl InstanceStatus {
             source: election.source(),
             faults: election.conditions().faults.clone(),
             penalties: Vec::new(),
-            master: election.master().or_else(|| election.preempted_master()),
+            master: election.master().or_else(|| election.preempted_master()).map(Into::into),
             last_master: election.last_master(),
             master_interval: election.master_interval(),
             last_advert: election.last_advert(),

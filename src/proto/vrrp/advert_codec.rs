@@ -36,8 +36,12 @@ pub(super) struct AdvertCodec {
 
 impl AdvertCodec {
     pub(super) fn new(settings: &VrrpInstance) -> Self {
-        let (addresses, authenticator) = (addresses_to_advertise(settings), Authenticator::new(settings));
-        Self { addresses, authenticator, id: 0, counters: CompactCounters::default() }
+        Self {
+            addresses: addresses_to_advertise(settings),
+            authenticator: Authenticator::new(settings),
+            id: 0,
+            counters: CompactCounters::default(),
+        }
     }
 
     pub(super) fn reconfigure(&mut self, old: &VrrpInstance, new: &VrrpInstance) {
@@ -73,15 +77,17 @@ impl AdvertCodec {
         mut out: impl FnMut(Action),
     ) {
         let Some(path) = &election.conditions().path else { return };
+
         self.id = self.id.checked_add(1).unwrap_or(1);
         self.counters.sent += 1;
         if priority == WirePriority::Release {
             self.counters.rare().release_sent += 1;
             debug!(instance = %election.name(), "sent 0 priority");
         }
+
         let settings = election.settings();
         let authentication = self.authenticator.next(now);
-        let to = |destination, hop_limit| {
+        let send_to = |destination, hop_limit| {
             Action::Send(Transmission {
                 advert: Advert {
                     vrid: settings.vrid,
@@ -98,15 +104,18 @@ impl AdvertCodec {
                 id: self.id,
             })
         };
+
         match &settings.transport {
-            Transport::Multicast { group } => out(to(*group, Some(255))),
+            Transport::Multicast { group } => out(send_to(*group, Some(255))),
             Transport::Unicast(unicast) => {
-                let hop_limit = unicast.ttl.or(path.source.is_ipv4().then_some(255));
+                let default_hop_limit = if path.source.is_ipv4() { Some(255) } else { None };
+                let hop_limit = unicast.ttl.or(default_hop_limit);
                 for peer in &unicast.peers {
-                    out(to(peer.address, hop_limit));
+                    out(send_to(peer.address, hop_limit));
                 }
             }
         }
+
         self.save_replay_state(now, election, out);
     }
 
@@ -124,6 +133,7 @@ impl AdvertCodec {
         let from = datagram.source;
         let decoded = decode(datagram, &self.requirements(cx.now, cx.election, from));
         let advert = decoded.inspect_err(|error| self.reject(from, *error, cx))?;
+
         if ignores_adverts(cx.election) {
             if cx.may_log(PacketMessage::OwnerIgnores) {
                 info!(
@@ -136,6 +146,7 @@ impl AdvertCodec {
         if !self.check_peer(datagram, advert.freshness, cx) {
             return Ok(None);
         }
+
         self.counters.received += 1;
         if advert.priority == WirePriority::Release {
             self.counters.rare().release_received += 1;
@@ -158,8 +169,12 @@ impl AdvertCodec {
             // In a split brain each master counts by itself, so this node's sequence number says nothing about replays.
             *after = 0;
         }
+
         let advert = decode(datagram, &requirements)?;
-        Ok(peer_error(election.settings(), datagram, advert.freshness).is_none().then_some(advert))
+        if peer_error(election.settings(), datagram, advert.freshness).is_some() {
+            return Ok(None);
+        }
+        Ok(Some(advert))
     }
 
     /// Returns the requirements for a packet from `from`.
@@ -176,11 +191,15 @@ impl AdvertCodec {
 
     fn reject(&mut self, from: IpAddr, error: DecodeError, cx: &mut Context<'_>) {
         self.counters.rare().count(error);
-        if cx.may_log(PacketMessage::Dropped(error)) {
-            let (name, ours) = (cx.election.name(), cx.settings().version());
-            warn!(instance = %name, "{}", Rejected { from, error, ours });
-            let rejection = |reason| Action::Reject(RejectedAdvert { name: name.clone(), from, reason });
-            cx.out.extend(RejectReason::of(error).map(rejection));
+        if !cx.may_log(PacketMessage::Dropped(error)) {
+            return;
+        }
+
+        let name = cx.election.name();
+        let ours = cx.settings().version();
+        warn!(instance = %name, "{}", Rejected { from, error, ours });
+        if let Some(reason) = RejectReason::of(error) {
+            cx.out.push(Action::Reject(RejectedAdvert { name: name.clone(), from, reason }));
         }
     }
 
@@ -199,6 +218,7 @@ impl AdvertCodec {
                  synchronization"
             );
         }
+
         self.authenticator.record_received(from, freshness);
         self.save_replay_state(cx.now, cx.election, |action| cx.out.push(action));
     }
@@ -231,22 +251,35 @@ impl AdvertCodec {
         advert: &ReceivedAdvert<'_>,
         cx: &mut Context<'_>,
     ) -> bool {
-        let (election, listing) = (cx.election, &advert.listing);
-        let own = || own_addresses(election.settings());
-        let is_from_master = election.state() == State::Backup
-            && election.accepted_master().is_some_and(|(master, _)| master == from);
-        let is_same = listing.count() == own().len()
-            && (election.settings().skip_check_adv_addr && is_from_master
-                || listing.iter().eq(own())
-                || listing.iter().all(|theirs| own().any(|own| own == theirs)));
-        if !is_same {
-            self.counters.rare().address_list_errors += 1;
-            if cx.may_log(PacketMessage::AddressList) {
-                warn_of_other_addresses(from, advert, cx);
-            }
+        if lists_own_addresses(cx.election, from, advert) {
+            return true;
         }
-        is_same
+
+        self.counters.rare().address_list_errors += 1;
+        if cx.may_log(PacketMessage::AddressList) {
+            warn_of_other_addresses(from, advert, cx);
+        }
+        false
     }
+}
+
+/// Whether an advert lists as many addresses as the instance has VIPs, and no others. With `skip_check_adv_addr`, a
+/// backup compares only the number in the adverts of its master.
+fn lists_own_addresses(election: &Election, from: IpAddr, advert: &ReceivedAdvert<'_>) -> bool {
+    let settings = election.settings();
+    if advert.listing.count() != settings.addresses.len() {
+        return false;
+    }
+
+    let is_from_master = election.state() == State::Backup
+        && election.accepted_master().is_some_and(|master| master.address == from);
+    if settings.skip_check_adv_addr && is_from_master {
+        return true;
+    }
+
+    // The order is usually the same, which avoids the quadratic search.
+    advert.listing.iter().eq(own_addresses(settings))
+        || advert.listing.iter().all(|theirs| own_addresses(settings).any(|own| own == theirs))
 }
 
 /// Logs the mismatches between an advert and the configuration that are tolerated, so that a cluster can
@@ -261,6 +294,7 @@ pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &
             own.duration().as_millis() / 10, advert.interval.duration().as_millis() / 10
         );
     }
+
     let form_matters = own.version() == Version::V3 && from.is_ipv4();
     let same_form = !form_matters || advert.form == checksum_form(cx.settings());
     if !same_form && cx.may_log(PacketMessage::ChecksumForm) {
@@ -269,13 +303,17 @@ pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &
             "accepting adverts with a different VRRPv3 checksum method; see `v3_checksum_as_v2`"
         );
     }
+
     same_interval && same_form
 }
 
 fn warn_of_other_addresses(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &Context<'_>) {
-    let (ours, theirs) = (cx.settings().addresses.len(), advert.listing.count());
+    let ours = cx.settings().addresses.len();
+    let theirs = advert.listing.count();
     let missing = own_addresses(cx.settings()).find(|own| advert.listing.iter().all(|theirs| theirs != *own));
-    let (priority, list) = (advert.priority.byte(), format_addresses(advert.listing.iter()));
+    let priority = advert.priority.byte();
+    let list = format_addresses(advert.listing.iter());
+
     match missing {
         Some(missing) if ours == theirs => warn!(
             instance = %cx.election.name(),

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{Instant, Priority};
 
+use super::state::Peer;
+
 /// Whether another router is advertising as MASTER.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Adverts {
@@ -20,19 +22,19 @@ pub enum Adverts {
 /// The sender of the last advert, if any, and when the next one is overdue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct AdvertWatch {
-    sender: Option<(IpAddr, Priority)>,
+    sender: Option<Peer>,
     until: Instant,
 }
 
 impl AdvertWatch {
-    pub(super) fn new(sender: Option<(IpAddr, Priority)>, until: Instant) -> Self {
+    pub(super) fn new(sender: Option<Peer>, until: Instant) -> Self {
         Self { sender, until }
     }
 
     pub(super) fn at(self, now: Instant) -> Adverts {
         match self.sender {
             _ if now >= self.until => Adverts::Absent,
-            Some((address, priority)) => Adverts::From(address, priority),
+            Some(Peer { address, priority }) => Adverts::From(address, priority),
             None => Adverts::Unknown,
         }
     }

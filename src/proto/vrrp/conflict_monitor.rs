@@ -287,11 +287,11 @@ impl ConflictMonitor {
     /// Records an advert from a second master. Returns when the split brain began, once it is confirmed.
     pub(super) fn record_second_master(
         &mut self,
-        (from, priority): Peer,
+        peer: Peer,
         interval: AdvertInterval,
         cx: &mut Context<'_>,
     ) -> Option<Instant> {
-        let what = Conflict::SecondMaster(from, priority);
+        let what = Conflict::SecondMaster(peer.address, peer.priority);
         self.record_advert(what, interval.duration(), cx);
         self.conflicts.confirmed().find(|(_, other)| other.is_kind_of(what)).map(|(since, _)| since)
     }
@@ -299,7 +299,8 @@ impl ConflictMonitor {
     /// Records an advert from a lower-priority master. One that receives this node's adverts yields before the conflict
     /// is confirmed.
     pub(super) fn record_lower_master(&mut self, peer: Peer, interval: AdvertInterval, cx: &mut Context<'_>) {
-        let ((from, priority), ours) = (peer, cx.election.priority());
+        let Peer { address: from, priority } = peer;
+        let ours = cx.election.priority();
         if self.record_second_master(peer, interval, cx).is_some() && cx.may_log(PacketMessage::SecondMaster)
         {
             warn!(

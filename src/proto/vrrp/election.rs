@@ -129,7 +129,7 @@ impl Election {
             Phase::Init | Phase::Fault(_) => None,
             Phase::Backup(_) if !self.conditions.may_be_master() && self.master.is_none() => None,
             Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
-            Phase::Backup(backup) => Some(backup.since + self.wait(backup.wait)),
+            Phase::Backup(backup) => Some(self.end_of_wait(backup)),
             Phase::Master(master) => Instant::earliest(&[Some(master.next_advert), self.calls.deadline()]),
             Phase::Leaving(handover) => Some(handover.deadline()),
         }
@@ -167,6 +167,7 @@ impl Election {
     ) -> bool {
         self.give_up_if_stalled(now, out);
         let is_listening = self.detect_stall(now);
+
         match self.phase {
             Phase::Init => {}
             Phase::Fault(_) => self.receive_in_fault(now, datagram.source, advert),
@@ -190,6 +191,7 @@ impl Election {
             self.send(now, WirePriority::Release, out);
             out.apply(self, Effect::RemoveVips);
         }
+
         self.master = None;
         self.has_run |= self.phase != Phase::Init;
         self.phase = Phase::Init;
@@ -204,7 +206,9 @@ impl Election {
     fn leave_init(&mut self, now: Instant, out: &mut dyn Effects) {
         let is_owner = self.settings.priority.is_owner();
         let is_ordinary = self.conditions.admin_state == AdminState::Ordinary && self.may_claim();
-        if self.has_run || !(is_owner && is_ordinary && self.settings.initial_state == InitialState::Master) {
+        let starts_as_master = is_owner && is_ordinary && self.settings.initial_state == InitialState::Master;
+
+        if self.has_run || !starts_as_master {
             self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
         } else if self.is_quiet(now) {
             self.phase = Phase::Backup(Backup::waiting(self.quiet_until, Wait::OwnInterval));
@@ -220,14 +224,15 @@ impl Election {
 impl Election {
     fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
         self.reason = why;
-        let first = self.phase == Phase::Init;
+        let is_initial = self.phase == Phase::Init;
         self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), wait));
-        info!(instance = %self.name, "Entering BACKUP STATE{}", if first { " (init)" } else { "" });
+        info!(instance = %self.name, "Entering BACKUP STATE{}", if is_initial { " (init)" } else { "" });
         out.apply(self, Effect::Entered(State::Backup));
     }
 
     fn wait(&self, wait: Wait) -> Duration {
-        let (priority, interval) = (self.conditions.priority, self.master_interval);
+        let priority = self.conditions.priority;
+        let interval = self.master_interval;
         match wait {
             Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
             Wait::Skew => skew(priority, interval),
@@ -236,6 +241,10 @@ impl Election {
             Wait::Challenger => self.wait(Wait::MasterDown) + LEASE_ACQUIRE_TIME,
             Wait::OwnInterval => self.settings.advert_interval.duration(),
         }
+    }
+
+    fn end_of_wait(&self, backup: &Backup) -> Instant {
+        backup.since + self.wait(backup.wait)
     }
 
     /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
@@ -248,18 +257,24 @@ impl Election {
         out: &mut dyn Effects,
     ) -> bool {
         let Phase::Backup(mut backup) = self.phase else { return false };
-        let (from, since) = (datagram.source, arrival_time(now, datagram.waited, advert.interval));
+        let from = datagram.source;
+        let since = arrival_time(now, datagram.waited, advert.interval);
+
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
             backup.is_ready &= self.preempted_master().is_none();
             backup.silent_since = None;
-            self.phase =
-                Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
+            backup.since = since;
+            backup.wait = Wait::Skew;
+            backup.lower_master_until = None;
+            self.phase = Phase::Backup(backup);
             return false;
         };
+        let peer = Peer { address: from, priority };
+
         let is_reclaiming =
             self.switchover_role == SwitchoverRole::Reclaiming && priority < self.conditions.priority;
-        let is_offered = is_reclaiming || self.is_offered(from, priority);
+        let is_offered = is_reclaiming || self.is_offered(peer);
         let is_accepted = self.accepts_master(priority) && !is_offered;
         let preempt_at = match self.settings.preemption {
             Preemption::Delayed(delay) if !is_accepted && !is_offered => {
@@ -267,17 +282,19 @@ impl Election {
             }
             Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
         };
+
         if is_accepted || preempt_at.is_some_and(|at| now < at) {
-            if self.master.is_none_or(|(master, _)| master != from) {
+            if self.master.is_none_or(|master| master.address != from) {
                 out.apply(self, Effect::MasterChanged);
                 debug!(instance = %self.name, %priority, "master set to {from}");
             }
-            self.set_master((from, priority), advert.interval);
+            self.set_master(peer, advert.interval);
             self.phase = Phase::Backup(Backup { preempt_at, ..Backup::waiting(since, Wait::MasterDown) });
             return is_accepted;
         }
+
         let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
-        backup.lower_master = Some((from, priority));
+        backup.lower_master = Some(peer);
         backup.lower_master_until = Some(since + timeout);
         backup.silent_since = None;
         // A backup that waits for this master's lease may extend its timer again after each advert.
@@ -305,16 +322,16 @@ impl Election {
     }
 
     /// Accepts a peer as master, and adopts its advert interval.
-    fn set_master(&mut self, (from, priority): Peer, interval: AdvertInterval) {
-        self.master = Some((from, priority));
-        self.last_master = Some(priority);
+    fn set_master(&mut self, peer: Peer, interval: AdvertInterval) {
+        self.master = Some(peer);
+        self.last_master = Some(peer.priority);
         self.master_interval = interval;
     }
 
     /// Whether the instance is a backup whose master-down timer has expired.
     pub fn is_due_to_claim(&self, now: Instant) -> bool {
         self.conditions.may_be_master()
-            && matches!(self.phase, Phase::Backup(backup) if now >= backup.since + self.wait(backup.wait))
+            && matches!(self.phase, Phase::Backup(backup) if now >= self.end_of_wait(&backup))
     }
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
@@ -336,6 +353,7 @@ impl Election {
         self.master_interval = self.settings.advert_interval;
         let why = self.describe_claim();
         self.reason = self.reason_to_claim(now);
+
         self.enter_master_phase(now);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         if self.is_withheld {
@@ -343,6 +361,7 @@ impl Election {
         } else {
             info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
         }
+
         out.apply(self, Effect::AddVips);
         out.apply(self, Effect::Entered(State::Master));
     }
@@ -350,10 +369,11 @@ impl Election {
     /// Returns the reason for becoming MASTER as text for the log.
     fn describe_claim(&self) -> String {
         let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
-        match (backup.wait, self.master) {
-            (Wait::Skew, Some((from, _))) => format!("{from} stepped down"),
+        let last_master = self.master.map(|master| master.address);
+        match (backup.wait, last_master) {
+            (Wait::Skew, Some(from)) => format!("{from} stepped down"),
             (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "no other node took over".to_owned(),
-            (_, Some((from, _))) => {
+            (_, Some(from)) => {
                 format!("no advert from a higher-priority master; the last master was {from}")
             }
             (_, None) => "no advert from a higher-priority master".to_owned(),
@@ -363,21 +383,27 @@ impl Election {
     /// Returns the reason for becoming MASTER for status output.
     fn reason_to_claim(&self, now: Instant) -> Reason {
         let Phase::Backup(backup) = self.phase else { return Reason::Start };
-        let last = self.master.map(|(from, _)| from);
-        if let (SwitchoverRole::Reclaiming, Some((from, priority))) =
-            (self.switchover_role, backup.lower_master)
+        if self.switchover_role == SwitchoverRole::Reclaiming
+            && let Some(lower) = backup.lower_master
         {
-            return Reason::Preempted(from, priority);
+            return Reason::Preempted(lower.address, lower.priority);
         }
-        if now < backup.since + self.wait(backup.wait) {
+        if now < self.end_of_wait(&backup) {
             // The timer of another member of the sync group has expired.
             return Reason::Group;
         }
-        match (backup.wait, last, backup.lower_master) {
-            (Wait::Skew, Some(from), _) => Reason::Release(from),
-            (Wait::OwnInterval, ..) => Reason::Start,
-            (.., Some((from, priority))) => Reason::Preempted(from, priority),
-            (.., None) => Reason::MasterDown(now.since(backup.since), last),
+
+        let last_master = self.master.map(|master| master.address);
+        if backup.wait == Wait::Skew
+            && let Some(from) = last_master
+        {
+            Reason::Release(from)
+        } else if backup.wait == Wait::OwnInterval {
+            Reason::Start
+        } else if let Some(lower) = backup.lower_master {
+            Reason::Preempted(lower.address, lower.priority)
+        } else {
+            Reason::MasterDown(now.since(backup.since), last_master)
         }
     }
 }
@@ -399,6 +425,7 @@ impl Election {
         if now < master.next_advert {
             return;
         }
+
         if master.listening {
             info!(
                 instance = %self.name,
@@ -428,12 +455,15 @@ impl Election {
     pub(super) fn take_periodic_advert(&mut self, now: Instant, ahead: usize) -> Option<Instant> {
         let Phase::Master(master) = &mut self.phase else { return None };
         let interval = self.settings.advert_interval.duration();
-        let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
+        let period = if ahead == 0 { interval } else { interval - lead(ahead, interval) };
+        let next = master.next_advert + period;
+
         // A master that is late by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
         if !is_ordinary || self.settings.timer_expired_backup.is_some() || self.calls.deadline().is_some() {
             return None;
         }
+
         master.record_advert(now, next);
         Some(next)
     }
@@ -467,16 +497,12 @@ impl Election {
         out: &mut dyn Effects,
     ) {
         let WirePriority::Is(priority) = advert.priority else {
-            debug!(instance = %self.name, %from, "Master received priority 0 message");
-            // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
-            // at least this gap.
-            let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
-            if self.take_answer_slot(now, gap, true) {
-                self.advertise(now, out);
-            }
+            self.answer_release(now, from, out);
             return;
         };
+        let peer = Peer { address: from, priority };
         self.lease.set_doubted(true);
+
         let ours = self.conditions.priority;
         if priority == ours && self.source() == Some(from) {
             if out.may_log(PacketMessage::OwnAddress) {
@@ -485,7 +511,7 @@ impl Election {
                     "WARNING - equal priority advert received from remote host with our IP address."
                 );
             }
-            out.record_second_master(self, (from, priority), advert.interval);
+            out.record_second_master(self, peer, advert.interval);
             return;
         }
         if priority == ours && ours.is_owner() && out.may_log(PacketMessage::TwoOwners) {
@@ -494,36 +520,51 @@ impl Election {
                 "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
             );
         }
+
         if self.conditions.admin_state == AdminState::Yielding && self.switchover_role.refuses(priority) {
             // The switchover restores the priority and calls `reclaim` in the same event.
             self.switchover_role = SwitchoverRole::Refused(from, priority);
             return;
         }
-        let loses = self.peer_wins(priority, from);
-        if loses && self.stays_by_lease(now, (from, priority), advert.interval, out) {
+
+        if !self.peer_wins(peer) {
+            self.answer_lower_priority(now, peer, advert.interval, out);
+        } else if self.stays_by_lease(now, peer, advert.interval, out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
             // answering each other forever.
             if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
                 self.advertise(now, out);
             }
-        } else if loses {
+        } else {
             let why = if priority > ours {
                 format!("higher priority {priority}, ours {ours}")
             } else {
                 format!("same priority {priority} but higher IP address than ours")
             };
             info!(instance = %self.name, "Master received advert from {from} with {why}");
-            self.lose_to(now, (from, priority), advert.interval, out);
-        } else {
-            self.answer_lower_priority(now, (from, priority), advert.interval, out);
+            self.lose_to(now, peer, advert.interval, out);
         }
     }
 
-    /// Whether the master at `from` wins the election against this instance (RFC 9568 §6.4.3).
-    fn peer_wins(&self, priority: Priority, from: IpAddr) -> bool {
+    /// Answers a priority 0 advert that a master has received.
+    fn answer_release(&mut self, now: Instant, from: IpAddr, out: &mut dyn Effects) {
+        debug!(instance = %self.name, %from, "Master received priority 0 message");
+
+        // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
+        // at least this gap.
+        let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
+        if self.take_answer_slot(now, gap, true) {
+            self.advertise(now, out);
+        }
+    }
+
+    /// Whether the master `peer` wins the election against this instance (RFC 9568 §6.4.3).
+    fn peer_wins(&self, peer: Peer) -> bool {
         let ours = self.conditions.priority;
-        let higher_address = || self.source().is_some_and(|source| from > source);
-        priority > ours || (priority == ours && higher_address())
+        if peer.priority != ours {
+            return peer.priority > ours;
+        }
+        self.source().is_some_and(|source| peer.address > source)
     }
 
     /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
@@ -532,6 +573,7 @@ impl Election {
             self.phase = Phase::Leaving(Handover::preemption(now, Some(Successor { peer, interval })));
             return;
         }
+
         if self.settings.higher_prio_send_advert {
             self.advertise(now, out);
         }
@@ -543,11 +585,12 @@ impl Election {
     fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         out.apply(self, Effect::RemoveVips);
         self.set_master(peer, interval);
+
         let was_offered = self.handover().is_some_and(Handover::is_offer);
         let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
-            self.switchover_role.reason(Some(peer))
+            self.switchover_role.reason(Some(peer.into()))
         } else {
-            Reason::HigherPriority(peer.0, peer.1)
+            Reason::HigherPriority(peer.address, peer.priority)
         };
         self.enter_backup(now, Wait::MasterDown, why, out);
     }
@@ -557,10 +600,11 @@ impl Election {
     fn answer_lower_priority(
         &mut self,
         now: Instant,
-        (from, priority): Peer,
+        peer: Peer,
         interval: AdvertInterval,
         out: &mut dyn Effects,
     ) {
+        let Peer { address: from, priority } = peer;
         let ours = self.conditions.priority;
         if out.may_log(PacketMessage::Discarded) {
             let relation = if priority == ours { "same" } else { "lower" };
@@ -569,13 +613,14 @@ impl Election {
                 "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
             );
         }
-        out.apply(self, Effect::LowerMaster((from, priority), interval));
+        out.apply(self, Effect::LowerMaster(peer, interval));
+
         let advertises = !self.settings.lower_prio_no_advert;
-        let answers = self.take_answer_slot(now, ANSWER_GAP, advertises);
-        if answers && advertises {
+        let is_answered = self.take_answer_slot(now, ANSWER_GAP, advertises);
+        if is_answered && advertises {
             self.advertise(now, out);
         }
-        out.apply(self, Effect::AnswerLowerPriority { is_answered: answers });
+        out.apply(self, Effect::AnswerLowerPriority { is_answered });
     }
 
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
@@ -612,7 +657,9 @@ impl Election {
         if self.conditions.defers_fault && !before.defers_fault {
             warn!(instance = %self.name, "a tracked object has failed; stopping the services before entering FAULT");
         }
-        let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
+
+        let faulty = !self.conditions.faults.is_empty();
+        let waiting = self.conditions.waiting;
         match self.phase {
             Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, out),
             Phase::Master(_) | Phase::Leaving(_) if faulty => {
@@ -658,7 +705,9 @@ impl Election {
     /// Sends a priority 0 advert on the given interface, if any, to tell peers that this master resigns. It is sent
     /// even during `vrrp_startup_delay`.
     fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn Effects) {
-        if let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) {
+        if let Some(release_path) = release_path
+            && let Some(path) = &mut self.conditions.path
+        {
             path.interface = release_path.interface;
             out.apply(self, Effect::SendAdvert(WirePriority::Release));
         }
@@ -666,7 +715,7 @@ impl Election {
 
     fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master_interval));
+        self.phase = Phase::Fault(self.watch(self.advertising_peer(), now, self.master_interval));
         self.reason = Reason::Fault;
         self.master = None;
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
@@ -685,7 +734,7 @@ impl Election {
     /// Records the sender of an advert for [`Self::adverts`], and changes nothing else.
     fn receive_in_fault(&mut self, now: Instant, from: IpAddr, advert: &ReceivedAdvert<'_>) {
         let sender = match advert.priority {
-            WirePriority::Is(priority) => Some((from, priority)),
+            WirePriority::Is(priority) => Some(Peer { address: from, priority }),
             WirePriority::Release => None,
         };
         self.phase = Phase::Fault(self.watch(sender, now, advert.interval));
@@ -713,11 +762,15 @@ impl Election {
         // A stall is judged by the old interval, which the peers have been using.
         self.detect_stall(now);
         self.name = settings.name.as_str().into();
+
         // Only VRRPv3 learns the interval from a master.
         let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
-        if !(stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.is_some()) {
+        let keeps_learned_interval =
+            stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.is_some();
+        if !keeps_learned_interval {
             self.master_interval = settings.advert_interval;
         }
+
         self.settings = settings;
         self.apply_conditions(now, conditions, out);
         if self.is_advertising() {
@@ -751,6 +804,7 @@ impl Election {
             self.send_release(conditions.release_path, out);
             return false;
         }
+
         self.conditions = conditions.clone();
         if self.is_withheld {
             info!(
@@ -762,6 +816,7 @@ impl Election {
             info!(instance = %self.name, "Resuming MASTER STATE of the previous VRRP process");
         }
         self.enter_master_phase(last_advert);
+
         // A new process has no queued adverts that would show another master.
         if self.listen_if_stalled(now, self.settings.advert_interval.duration()) {
             out.apply(self, Effect::BlockVips);
@@ -788,6 +843,7 @@ impl Election {
         } else {
             master.next_advert - time
         };
+
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
     }
@@ -804,9 +860,12 @@ impl Election {
     /// Returns when a backup declares the master down, or the lower-priority master that it is preempting.
     fn master_expiry(&self) -> Option<Instant> {
         let Phase::Backup(backup) = &self.phase else { return None };
-        match self.preempted_master() {
-            Some(_) => backup.lower_master_until,
-            None => (backup.wait == Wait::MasterDown).then(|| backup.since + self.wait(backup.wait)),
+        if self.preempted_master().is_some() {
+            backup.lower_master_until
+        } else if backup.wait == Wait::MasterDown {
+            Some(self.end_of_wait(backup))
+        } else {
+            None
         }
     }
 
@@ -818,17 +877,25 @@ impl Election {
     /// applies to the timeout for a lower-priority master that the backup is preempting.
     pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
         let interval = self.master_interval.duration();
-        let Phase::Backup(backup) = self.phase else { return false };
+        let Phase::Backup(mut backup) = self.phase else { return false };
         if late < interval / 2 || backup.is_extended {
             return false;
         }
+
         let until = now + late.min(interval) * 2;
-        let Some(expiry) = self.master_expiry().filter(|expiry| *expiry < until) else { return false };
-        let extended = match self.preempted_master() {
-            Some(_) => Backup { lower_master_until: Some(until), ..backup },
-            None => Backup { since: backup.since + until.since(expiry), ..backup },
-        };
-        self.phase = Phase::Backup(Backup { is_extended: true, ..extended });
+        let Some(expiry) = self.master_expiry() else { return false };
+        if expiry >= until {
+            return false;
+        }
+
+        if self.preempted_master().is_some() {
+            backup.lower_master_until = Some(until);
+        } else {
+            let extension = until.since(expiry);
+            backup.since = backup.since + extension;
+        }
+        backup.is_extended = true;
+        self.phase = Phase::Backup(backup);
         true
     }
 
@@ -880,25 +947,27 @@ impl Election {
         out: &mut dyn Effects,
     ) {
         let WirePriority::Is(priority) = advert.priority else { return };
+        let peer = Peer { address: from, priority };
         self.lease.set_doubted(true);
-        let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
+
+        let loses = self.settings.preemption == Preemption::Never || self.peer_wins(peer);
         if !loses {
             self.advertise_if_due(now, out);
             if self.is_advertising() {
-                self.answer_lower_priority(now, (from, priority), advert.interval, out);
+                self.answer_lower_priority(now, peer, advert.interval, out);
             }
-        } else if !self.stays_by_lease(now, (from, priority), advert.interval, out) {
+        } else if !self.stays_by_lease(now, peer, advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
-            self.yield_to(now, (from, priority), advert.interval, out);
+            self.yield_to(now, peer, advert.interval, out);
         }
     }
 
     /// Implements `timer_expired_backup`: a master that was stalled for longer than its best peer's master-down
     /// interval has certainly been replaced. It removes its VIPs at once, without a priority 0 advert.
     pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut dyn Effects) {
-        let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
-            return;
-        };
+        let Phase::Master(master) = &self.phase else { return };
+        let Some(best) = self.settings.timer_expired_backup else { return };
+
         let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
         let silent = master.since_last_advert(now);
         if silent >= timeout {
@@ -1019,19 +1088,19 @@ impl Election {
 
     /// Whether an advert shows the master handing the VIPs back after a switchover, by dropping its priority to 1.
     /// Always false outside [`AdminState::Hold`], and for a master whose priority was already 1.
-    fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
+    fn is_offered(&self, sender: Peer) -> bool {
         let lowest = Priority::clamped(1);
         self.conditions.admin_state == AdminState::Hold
-            && priority == lowest
+            && sender.priority == lowest
             && self.conditions.priority > lowest
-            && self.master.is_some_and(|(master, before)| master == from && before > lowest)
+            && self.master.is_some_and(|master| master.address == sender.address && master.priority > lowest)
     }
 
     /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
     fn expire_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = self.phase
             && !self.conditions.may_be_master()
-            && now >= backup.since + self.wait(backup.wait)
+            && now >= self.end_of_wait(&backup)
         {
             self.master = None;
         }
@@ -1074,11 +1143,13 @@ impl Election {
         if handover.successor().is_some() {
             return;
         }
+
+        let peer = Peer { address: from, priority };
         if self.switchover_role.refuses(priority) {
             self.switchover_role = SwitchoverRole::Refused(from, priority);
-        } else if handover.is_offer() || self.peer_wins(priority, from) {
+        } else if handover.is_offer() || self.peer_wins(peer) {
             info!(instance = %self.name, "{from} is taking over with priority {priority}");
-            handover.record_successor(now, Successor { peer: (from, priority), interval: advert.interval });
+            handover.record_successor(now, Successor { peer, interval: advert.interval });
             self.phase = Phase::Leaving(handover);
         }
     }
@@ -1099,11 +1170,11 @@ impl Election {
         if !self.settings.higher_prio_send_advert {
             return;
         }
-        let (from, theirs) = successor.peer;
+
         let lowest = Priority::clamped(1);
-        if self.peer_wins(theirs, from) {
+        if self.peer_wins(successor.peer) {
             self.send(now, WirePriority::Is(self.priority()), out);
-        } else if theirs > lowest {
+        } else if successor.peer.priority > lowest {
             self.send(now, WirePriority::Is(lowest), out);
         }
     }
@@ -1134,6 +1205,7 @@ impl Election {
         if !self.may_call_election(now) {
             return;
         }
+
         if self.priority() < before {
             self.calls.record_fall(now, before);
         } else if self.calls.record_rise(now, self.priority()) {
@@ -1145,12 +1217,12 @@ impl Election {
     /// after the failure of a shared backend. That master's next advert would come too late.
     fn withdraw_from_call(&mut self) {
         if self.settings.fast_handover
-            && let Phase::Backup(backup @ Backup { wait: Wait::Skew, lower_master_until: Some(_), .. }) =
-                self.phase
-            && let Some((from, priority)) = backup.lower_master
-            && self.accepts_master(priority)
+            && let Phase::Backup(backup) = self.phase
+            && backup.wait == Wait::Skew
+            && let Some(caller) = backup.live_lower_master()
+            && self.accepts_master(caller.priority)
         {
-            self.set_master((from, priority), self.master_interval);
+            self.set_master(caller, self.master_interval);
             self.phase = Phase::Backup(Backup::waiting(backup.since, Wait::MasterDown));
         }
     }
@@ -1196,7 +1268,8 @@ impl Election {
 
     /// Stops withholding the VIPs for services that had to start first. A master adds the VIPs now.
     pub fn allow_vips(&mut self, out: &mut dyn Effects) {
-        if std::mem::take(&mut self.is_withheld) && self.is_master() {
+        let was_withheld = std::mem::take(&mut self.is_withheld);
+        if was_withheld && self.is_master() {
             if self.is_advertising() {
                 out.apply(self, Effect::AddVips);
             }
@@ -1235,8 +1308,8 @@ impl Election {
     pub fn wait_for_lease(&mut self, now: Instant) {
         self.expire_lower_master(now);
         if let Phase::Backup(backup) = &mut self.phase {
-            match backup.lower_master.filter(|_| backup.lower_master_until.is_some()) {
-                Some((from, priority)) => {
+            match backup.live_lower_master() {
+                Some(Peer { address: from, priority }) => {
                     info!(
                         instance = %self.name,
                         "{from} is MASTER with the lower priority {priority}; requesting its lease"
@@ -1252,7 +1325,7 @@ impl Election {
     /// services before it releases the lease.
     pub fn preempted_master(&self) -> Option<Peer> {
         let Phase::Backup(backup) = self.phase else { return None };
-        backup.lower_master.filter(|_| backup.lower_master_until.is_some() && self.waits_for_lease())
+        if self.waits_for_lease() { backup.live_lower_master() } else { None }
     }
 
     /// Clears the record of a lower-priority master that has timed out. The lease is then requested as after
@@ -1265,8 +1338,8 @@ impl Election {
 
     /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
     /// does not take over.
-    pub fn yield_lease_to(&mut self, now: Instant, (address, priority): Peer, out: &mut dyn Effects) {
-        self.resign(now, Wait::Challenger, Reason::HigherPriority(address, priority), out);
+    pub fn yield_lease_to(&mut self, now: Instant, peer: Peer, out: &mut dyn Effects) {
+        self.resign(now, Wait::Challenger, Reason::HigherPriority(peer.address, peer.priority), out);
     }
 
     /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
@@ -1274,16 +1347,17 @@ impl Election {
     fn stays_by_lease(
         &self,
         now: Instant,
-        (from, priority): Peer,
+        peer: Peer,
         interval: AdvertInterval,
         out: &mut dyn Effects,
     ) -> bool {
-        if !matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. })
-            || self.conditions.admin_state == AdminState::Yielding
-        {
+        let holds_lease = matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. });
+        if !holds_lease || self.conditions.admin_state == AdminState::Yielding {
             return false;
         }
-        let since = out.record_second_master(self, (from, priority), interval);
+
+        let Peer { address: from, priority } = peer;
+        let since = out.record_second_master(self, peer, interval);
         if since.is_some_and(|since| now.since(since) >= LEASELESS_MASTER_TIMEOUT) {
             warn!(
                 instance = %self.name,
@@ -1291,6 +1365,7 @@ impl Election {
             );
             return false;
         }
+
         if out.may_log(PacketMessage::SecondMaster) {
             info!(
                 instance = %self.name,
@@ -1306,6 +1381,7 @@ impl Election {
         if !self.is_master() {
             return;
         }
+
         if !self.is_stalled(now) {
             self.send(now, WirePriority::Release, out);
         }
@@ -1378,7 +1454,7 @@ impl Election {
 
     /// Returns the address and priority of the master that the instance currently accepts.
     pub fn master(&self) -> Option<Peer> {
-        self.master.filter(|_| !self.waits_for_lease())
+        if self.waits_for_lease() { None } else { self.master }
     }
 
     /// Like [`Self::master`], but also while the instance waits for its lease.
@@ -1387,8 +1463,12 @@ impl Election {
         self.master
     }
 
-    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
-    pub fn active_master(&self) -> Option<Peer> {
+    /// Returns the address and priority of the peer that currently advertises as master, unless it has sent priority 0.
+    pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
+        self.advertising_peer().map(Into::into)
+    }
+
+    fn advertising_peer(&self) -> Option<Peer> {
         let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
         self.master().or_else(|| self.preempted_master())
     }
@@ -1419,7 +1499,7 @@ impl Election {
             }
             Phase::Backup(backup) => {
                 let since = backup.silent_since.unwrap_or(backup.since);
-                self.watch(self.active_master(), since, self.master_interval).at(now)
+                self.watch(self.advertising_peer(), since, self.master_interval).at(now)
             }
             Phase::Master(_) | Phase::Leaving(_) => Adverts::Absent,
         }

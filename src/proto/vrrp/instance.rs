@@ -457,10 +457,30 @@ struct Parts<'a> {
     out: &'a mut Vec<Action>,
 }
 
+impl Parts<'_> {
+    fn enter_state(&mut self, election: &Election, state: State) {
+        self.log_limiter.reset();
+        // MASTER is notified only when the VIPs have been added.
+        if state == election.reported_state() {
+            self.notifier.notify_state(election, self.out);
+        }
+
+        let cx = &mut Context { now: self.now, election, log_limiter: self.log_limiter, out: self.out };
+        match state {
+            State::Master => self.codec.counters_mut().became_master += 1,
+            State::Backup => self.monitor.end(|conflict, _| conflict.needs_master(), cx),
+            State::Fault | State::Init => self.monitor.end(|_, _| true, cx),
+        }
+    }
+}
+
 impl Effects for Parts<'_> {
     fn apply(&mut self, election: &Election, effect: Effect<'_>) {
-        let (now, vips, settings) = (self.now, Vips::of(election), election.settings());
+        let now = self.now;
+        let vips = Vips::of(election);
+        let settings = election.settings();
         let cx = &mut Context { now, election, log_limiter: self.log_limiter, out: self.out };
+
         match effect {
             Effect::SendAdvert(priority) => {
                 self.codec.transmit(now, election, priority, |action| cx.out.push(action))
@@ -486,31 +506,27 @@ impl Effects for Parts<'_> {
                 vips.announce_again(cx.out);
             }
             Effect::AnnounceSource => {
-                let own = election.conditions().path.as_ref().and_then(|path| path.own_announcement);
-                cx.out.extend(own.map(|own| Action::Announce { addresses: Arc::new([own]), repeat: 1 }));
-            }
-            Effect::Entered(state) => {
-                cx.log_limiter.reset();
-                // MASTER is notified only when the VIPs have been added.
-                if state == election.reported_state() {
-                    self.notifier.notify_state(election, cx.out);
-                }
-                match state {
-                    State::Master => self.codec.counters_mut().became_master += 1,
-                    State::Backup => self.monitor.end(|conflict, _| conflict.needs_master(), cx),
-                    State::Fault | State::Init => self.monitor.end(|_, _| true, cx),
+                if let Some(path) = &election.conditions().path
+                    && let Some(own) = path.own_announcement
+                {
+                    cx.out.push(Action::Announce { addresses: Arc::new([own]), repeat: 1 });
                 }
             }
+            Effect::Entered(state) => self.enter_state(election, state),
             Effect::ReportState => self.notifier.notify_state(election, cx.out),
             Effect::PriorityChanged => {
-                let kind = NoticeKind::PriorityChanged(election.reported_state());
-                cx.out.extend(settings.notify.priority_changes.then(|| notice(election, kind)));
+                if settings.notify.priority_changes {
+                    let kind = NoticeKind::PriorityChanged(election.reported_state());
+                    cx.out.push(notice(election, kind));
+                }
             }
             Effect::MasterChanged => cx.log_limiter.reset(),
             Effect::LowerMaster(peer, interval) => self.monitor.record_lower_master(peer, interval, cx),
             Effect::AnswerLowerPriority { is_answered } => {
                 self.bursts.answer_lower_priority(cx);
-                cx.out.extend(is_answered.then(|| notice(election, NoticeKind::LowerPriorityAdvert)));
+                if is_answered {
+                    cx.out.push(notice(election, NoticeKind::LowerPriorityAdvert));
+                }
             }
         }
     }

@@ -59,6 +59,6 @@ pub use rejected::{RejectReason, RejectedAdvert};
 pub use resources::{HeldResources, InterfaceAddress, InterfaceRoute, Routing};
 pub use sighting::{AddressProbe, Evidence, Sighting};
 pub(crate) use slot::Slot;
-pub use state::{AdminState, InstanceId, ResumeState, State};
+pub use state::{AdminState, InstanceId, Peer, ResumeState, State};
 pub use switchover_role::{DegradedPriorities, SwitchoverRole};
 pub use vips::Vips;

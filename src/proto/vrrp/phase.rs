@@ -54,6 +54,11 @@ impl Backup {
             lower_master_until: None,
         }
     }
+
+    /// Returns the lower-priority master, unless it has timed out or sent priority 0.
+    pub(super) fn live_lower_master(&self) -> Option<Peer> {
+        if self.lower_master_until.is_some() { self.lower_master } else { None }
+    }
 }
 
 /// The kind of timeout after which a backup becomes MASTER. Its duration is not stored, but computed from the current

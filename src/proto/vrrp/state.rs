@@ -71,4 +71,14 @@ pub struct ResumeState {
 }
 
 /// The source address and priority of another VRRP router.
-pub(super) type Peer = (IpAddr, Priority);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Peer {
+    pub address: IpAddr,
+    pub priority: Priority,
+}
+
+impl From<Peer> for (IpAddr, Priority) {
+    fn from(peer: Peer) -> Self {
+        (peer.address, peer.priority)
+    }
+}

@@ -176,6 +176,7 @@ impl<'a> Unit<'a> {
         self.instances()
             .find_map(|instance| instance.election().master())
             .or_else(|| self.instances().find_map(|instance| instance.election().preempted_master()))
+            .map(Into::into)
     }
 
     /// Returns the master whose adverts any of the instances receives, even in FAULT.
