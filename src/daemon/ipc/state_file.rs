@@ -362,7 +362,7 @@ impl StateWriter {
         self.leases.iter().filter_map(|(name, offset)| {
             let [id, until] = [1, 4].map(|index| self.words[offset + index].load(Ordering::Acquire));
             let until = (until != 0).then(|| Instant::from_nanos(until));
-            (id != 0).then(|| (name.clone(), LeaseId(id), until))
+            (id != 0).then(|| SavedLease { takeover: name.clone(), id: LeaseId(id), until })
         })
     }
 

@@ -181,7 +181,7 @@ fn leases_survive_a_restart() {
     let mut second = writer();
     second.arrange(Layout { instances: &all[..1], leases: &names[..1], ..Layout::default() }).unwrap();
     let known: Vec<_> = second.leases().collect();
-    assert_eq!(known, [("web".to_owned(), LeaseId(7), until(9))]);
+    assert_eq!(known, [SavedLease { takeover: "web".to_owned(), id: LeaseId(7), until: until(9) }]);
     assert_eq!(file.records().instance(&all[0].1).unwrap().state, State::Master);
 }
 

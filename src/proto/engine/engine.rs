@@ -898,7 +898,7 @@ impl Engine {
             TakeoverEffect::FenceConfirmed(number, results) => {
                 let outcomes = results
                     .into_iter()
-                    .map(|(name, node, result)| (name, TargetOutcome::Fenced(node, result)));
+                    .map(|fenced| (fenced.takeover, TargetOutcome::Fenced(fenced.node, fenced.result)));
                 self.operator.reply(number, OperatorReply::Ended(outcomes.collect()));
             }
             TakeoverEffect::FenceRemoved(number, name) => {

@@ -6,7 +6,7 @@ use vrrpd::daemon::fuzz;
 use vrrpd_control::{History, InstanceTransition, ServerHistory, ServerRecord};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::RealServerOverride;
-use vrrpd_proto::engine::{Event, Resume};
+use vrrpd_proto::engine::{Event, Resume, SavedLease};
 use vrrpd_proto::takeover::lease::LeaseId;
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 
@@ -31,8 +31,11 @@ fn load(kind: u8, content: &[u8]) -> Option<()> {
     match kind {
         b's' => {
             let saved = fuzz::state_file(content)?;
-            let lease =
-                |[id, until]: [u64; 2]| ("db".to_owned(), LeaseId(id), Some(Instant::from_nanos(until)));
+            let lease = |[id, until]: [u64; 2]| SavedLease {
+                takeover: "db".to_owned(),
+                id: LeaseId(id),
+                until: Some(Instant::from_nanos(until)),
+            };
             let states = saved.instances.into_iter().map(|(state, at)| (state, at, ReplayState::default()));
             resume(
                 Resume { leases: saved.leases.into_iter().map(lease).collect(), ..Resume::default() },

@@ -189,8 +189,8 @@ impl SavedState {
         if let Some(takeovers) = engine.view().saved_takeovers() {
             self.takeover_file.save(takeovers);
         }
-        for (name, id, until) in engine.view().leases() {
-            self.states.record_lease(&name, id, until);
+        for lease in engine.view().leases() {
+            self.states.record_lease(&lease.takeover, lease.id, lease.until);
         }
     }
 }

@@ -23,11 +23,17 @@ pub(super) struct Alerts {
     list: Vec<Alert>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Alert {
+/// One kind of failure of one `vrrp_takeover` block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Failure {
     /// The first instance of the `vrrp_takeover` block, whose notify script reports the alert.
     member: InstanceId,
     kind: TakeoverAlert,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Alert {
+    failure: Failure,
     is_present: bool,
     /// When the failure that the alert reports last began or ended.
     since: Instant,
@@ -44,45 +50,71 @@ impl Alerts {
     }
 
     pub(super) fn forget(&mut self, member: InstanceId) {
-        self.list.retain(|alert| alert.member != member);
+        self.list.retain(|alert| alert.failure.member != member);
     }
 
     /// Records the current failures of all `vrrp_takeover` blocks, and raises or clears the alerts that are
     /// due.
     pub(super) fn update(&mut self, takeovers: &[TakeoverEntry], cx: &mut Context<'_>) {
-        let Context { now, view, .. } = *cx;
-        let mut present = Vec::new();
-        for takeover in takeovers {
-            let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
-            let kinds = TakeoverAlert::ALL.into_iter().filter(|kind| takeover.has_alert(*kind));
-            present.extend(kinds.map(|kind| (member, kind)));
-        }
+        let present = present_failures(takeovers, cx);
+        self.record_failures(cx.now, present);
+        self.report_due(cx);
+        self.list.retain(|alert| alert.is_present || alert.is_raised);
+    }
+
+    fn record_failures(&mut self, now: Instant, mut present: Vec<Failure>) {
         for alert in &mut self.list {
-            let is_present = present.contains(&(alert.member, alert.kind));
+            let is_present = present.contains(&alert.failure);
             if is_present != alert.is_present {
                 alert.is_present = is_present;
                 alert.since = now;
             }
         }
-        present.retain(|key| !self.list.iter().any(|alert| (alert.member, alert.kind) == *key));
-        let new = |(member, kind)| Alert { member, kind, is_present: true, since: now, is_raised: false };
-        self.list.extend(present.into_iter().map(new));
 
-        for alert in self.list.iter_mut().filter(|alert| alert.deadline().is_some_and(|at| at <= now)) {
-            alert.is_raised = alert.is_present;
-            let slot = Slot::all(view.count()).find(|slot| view.id(*slot) == alert.member);
-            let command = MemberCommand::Alert { alert: alert.kind, is_over: !alert.is_present };
-            cx.effects.extend(slot.map(|slot| TakeoverEffect::Member(slot, command)));
+        present.retain(|failure| self.list.iter().all(|alert| alert.failure != *failure));
+        for failure in present {
+            self.list.push(Alert { failure, is_present: true, since: now, is_raised: false });
         }
-        self.list.retain(|alert| alert.is_present || alert.is_raised);
+    }
+
+    fn report_due(&mut self, cx: &mut Context<'_>) {
+        for alert in &mut self.list {
+            if alert.deadline().is_none_or(|at| at > cx.now) {
+                continue;
+            }
+            alert.is_raised = alert.is_present;
+
+            let Failure { member, kind } = alert.failure;
+            if let Some(slot) = Slot::all(cx.view.count()).find(|slot| cx.view.id(*slot) == member) {
+                let command = MemberCommand::Alert { alert: kind, is_over: !alert.is_present };
+                cx.effects.push(TakeoverEffect::Member(slot, command));
+            }
+        }
     }
 }
 
 impl Alert {
     /// Returns the time at which this etcd or fencing alert will be raised or cleared, if its condition stays as it is.
     fn deadline(&self) -> Option<Instant> {
-        let delay =
-            if self.kind == TakeoverAlert::Fence && !self.is_present { FENCE_CLEAR_DELAY } else { DEBOUNCE };
-        (self.is_present != self.is_raised).then(|| self.since + delay)
+        if self.is_present == self.is_raised {
+            return None;
+        }
+
+        let has_fencing_recovered = self.failure.kind == TakeoverAlert::Fence && !self.is_present;
+        let delay = if has_fencing_recovered { FENCE_CLEAR_DELAY } else { DEBOUNCE };
+        Some(self.since + delay)
     }
+}
+
+fn present_failures(takeovers: &[TakeoverEntry], cx: &Context<'_>) -> Vec<Failure> {
+    let mut present = Vec::new();
+    for takeover in takeovers {
+        let Some(&slot) = takeover.members().first() else { continue };
+        for kind in TakeoverAlert::ALL {
+            if takeover.has_alert(kind) {
+                present.push(Failure { member: cx.view.id(slot), kind });
+            }
+        }
+    }
+    present
 }

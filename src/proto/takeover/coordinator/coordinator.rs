@@ -6,19 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_model::units::Instant;
 
 use super::alerts::Alerts;
-use super::effect::{MemberCommand, TakeoverEffect};
+use super::effect::{MemberCommand, NodeConfirmation, TakeoverEffect};
 use super::entry::{TakeoverEntry, TakeoverStep};
 use super::readiness::Readiness;
+use super::removed::{PendingConfirmation, Removed};
 use super::saved::SavedTakeover;
 use super::selection::Selection;
 use super::session::{EtcdSession, SavedLease};
 use super::view::{Context, InstanceView};
-use crate::takeover::fence::{ConfirmationResult, FenceCommand, Fencing, SharedCalls};
-use crate::takeover::lease::{Intent, QueryReply};
+use crate::takeover::fence::{Fencing, SharedCalls};
+use crate::takeover::lease::QueryReply;
 use crate::takeover::services::{CallId, CallResult, Condition, Takeover};
 use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, Slot, State};
 
@@ -46,31 +47,6 @@ pub(crate) struct Coordinator {
     needs_cleanup: bool,
 }
 
-/// Pending cleanup for the etcd leases and fencing settings that a reload has removed.
-#[derive(Debug, Default)]
-struct Removed {
-    /// The etcd leases to release, each with whether its services have stopped. If they have not, this node
-    /// stays recorded in etcd as needing to be fenced.
-    leases: Vec<(EtcdSession, bool)>,
-    /// Commands that kill the fence agents that were running.
-    fence_commands: Vec<FenceCommand>,
-    /// The `vrrpd fenced` commands in progress, each as its ID and the name of a `vrrp_takeover` block.
-    confirmations: Vec<(u32, Arc<str>)>,
-}
-
-impl Removed {
-    fn add_lease(&mut self, entry: &mut TakeoverEntry) {
-        let is_clean = entry.services().is_clean();
-        self.leases.extend(entry.take_session().map(|session| (session, is_clean)));
-    }
-
-    fn add_fencing(&mut self, entry: &mut TakeoverEntry) {
-        let Some(mut fencing) = entry.take_fencing() else { return };
-        fencing.stop(&mut self.fence_commands);
-        self.confirmations.extend(fencing.command_ids().map(|number| (number, entry.name().into())));
-    }
-}
-
 impl Coordinator {
     /// Returns the `vrrp_takeover` blocks in configuration order.
     pub(crate) fn entries(&self) -> &[TakeoverEntry] {
@@ -90,16 +66,16 @@ impl Coordinator {
     /// Whether no `vrrp_takeover` block is configured, and no removed block still needs cleanup.
     #[inline]
     pub(crate) fn is_unused(&self) -> bool {
-        self.entries.is_empty()
-            && !self.needs_cleanup
-            && self.removed.leases.is_empty()
-            && self.alerts.is_empty()
+        self.entries.is_empty() && !self.needs_cleanup && !self.removed.has_leases() && self.alerts.is_empty()
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let removed = self.removed.leases.iter().filter_map(|(session, _)| session.lease().deadline());
         let entries = self.entries.iter().filter_map(TakeoverEntry::deadline);
-        entries.chain(removed).chain(self.alerts.deadline()).chain(self.readiness.deadline()).min()
+        entries
+            .chain(self.removed.deadline())
+            .chain(self.alerts.deadline())
+            .chain(self.readiness.deadline())
+            .min()
     }
 
     /// Adjusts the priority, faults and eligibility in `conditions` of a VRRP instance to the state of its
@@ -125,16 +101,16 @@ impl Coordinator {
         }
         self.is_dirty = true;
         self.needs_cleanup = true;
+
         let mut before = std::mem::take(&mut self.entries);
         for settings in &model.takeovers {
-            let is_member =
-                |slot: &Slot| settings.members.iter().any(|name| **name == *model.instances[*slot].name);
-            let members: Vec<Slot> = Slot::all(model.instances.len()).filter(is_member).collect();
+            let members = member_slots(settings, model);
             let Some(index) = before.iter().position(|entry| entry.name() == settings.name) else {
                 let has_vips = members.iter().any(|slot| state(*slot) == State::Master);
                 self.entries.push(TakeoverEntry::new(settings, members, has_vips));
                 continue;
             };
+
             let mut entry = before.swap_remove(index);
             if settings.lease.is_none() {
                 self.removed.add_lease(&mut entry);
@@ -145,13 +121,19 @@ impl Coordinator {
             entry.reconfigure(settings, members);
             self.entries.push(entry);
         }
-        for mut entry in before {
-            self.removed.add_lease(&mut entry);
-            self.removed.add_fencing(&mut entry);
-            for (service, condition) in entry.services().conditions() {
-                if condition == Condition::Running {
-                    warn!("service {service} is no longer configured, and is left running");
-                }
+
+        for entry in before {
+            self.remove_entry(entry);
+        }
+    }
+
+    fn remove_entry(&mut self, mut entry: TakeoverEntry) {
+        self.removed.add_lease(&mut entry);
+        self.removed.add_fencing(&mut entry);
+
+        for (service, condition) in entry.services().conditions() {
+            if condition == Condition::Running {
+                warn!("service {service} is no longer configured, and is left running");
             }
         }
     }
@@ -173,8 +155,12 @@ impl Coordinator {
     /// given as the name of its `vrrp_takeover` block and a hash of its settings.
     pub(crate) fn inherit_left_running(&mut self, services: &[(String, u64)]) {
         for entry in &mut self.entries {
-            let own = services.iter().filter(|(takeover, _)| takeover == entry.name());
-            let own = own.map(|(_, service)| *service).collect();
+            let mut own = Vec::new();
+            for (takeover, service) in services {
+                if takeover == entry.name() {
+                    own.push(*service);
+                }
+            }
             entry.services_mut().assume_left_running(own);
         }
     }
@@ -190,9 +176,11 @@ impl Coordinator {
         leases: &[SavedLease],
         cx: &mut Context<'_>,
     ) {
+        for call in takeovers.iter().filter_map(SavedTakeover::call) {
+            self.next_call = self.next_call.max(call.id.0.wrapping_add(1));
+        }
+
         let conditions: HashMap<_, _> = conditions.iter().cloned().collect();
-        let adopted = takeovers.iter().filter_map(SavedTakeover::call);
-        self.next_call = adopted.map(|call| call.id.0.wrapping_add(1)).fold(self.next_call, u32::max);
         for entry in &mut self.entries {
             entry.resume_lease(leases, cx);
             let saved = takeovers.iter().find(|saved| saved.name() == entry.name()).cloned();
@@ -223,7 +211,7 @@ impl Coordinator {
     pub(crate) fn saved_leases(&self) -> impl Iterator<Item = SavedLease> {
         self.entries.iter().filter_map(|entry| {
             let (id, until) = entry.session()?.lease().resume_state()?;
-            Some((entry.name().to_owned(), id, until))
+            Some(SavedLease { takeover: entry.name().to_owned(), id, until })
         })
     }
 
@@ -231,19 +219,23 @@ impl Coordinator {
     /// that no longer have services.
     pub(crate) fn clean_up(&mut self, cx: &mut Context<'_>) {
         if std::mem::take(&mut self.needs_cleanup) {
-            let free = Slot::all(cx.view.count()).filter(|slot| self.of_member(*slot).is_none());
-            cx.effects.extend(free.map(|slot| TakeoverEffect::Member(slot, MemberCommand::AllowVips)));
+            for slot in Slot::all(cx.view.count()) {
+                if self.of_member(slot).is_none() {
+                    cx.effects.push(TakeoverEffect::Member(slot, MemberCommand::AllowVips));
+                }
+            }
             cx.effects.push(TakeoverEffect::NotifyAllGroups);
             self.clear_unneeded_leases(cx);
             self.end_removed_fencing(cx);
         }
-        self.release_removed_leases(cx);
+        self.removed.release_leases(&mut self.next_query, cx);
     }
 
     fn clear_unneeded_leases(&mut self, cx: &mut Context<'_>) {
         let with_lease = self.entries.iter().filter(|entry| entry.needs_lease());
         let leased = with_lease.flat_map(TakeoverEntry::members).map(|slot| cx.view.id(*slot)).collect();
         let mut before = std::mem::replace(&mut self.leased, leased);
+
         for slot in Slot::all(cx.view.count()) {
             let id = cx.view.id(slot);
             if before.remove(&id) && !self.leased.contains(&id) {
@@ -256,23 +248,14 @@ impl Coordinator {
     /// Kills the fence agents whose configuration was removed, and replies to the `vrrpd fenced` commands
     /// that no remaining `vrrp_takeover` block will answer.
     fn end_removed_fencing(&mut self, cx: &mut Context<'_>) {
-        let commands = std::mem::take(&mut self.removed.fence_commands);
+        let commands = self.removed.take_fence_commands();
         cx.effects.extend(self.fence_calls.merge(commands).map(TakeoverEffect::Fence));
-        let mut confirmations = std::mem::take(&mut self.removed.confirmations);
-        confirmations.sort_unstable();
-        confirmations.dedup_by_key(|(number, _)| *number);
-        for (number, takeover) in confirmations {
-            if !self.fencings().flat_map(Fencing::command_ids).any(|other| other == number) {
-                cx.effects.push(TakeoverEffect::FenceRemoved(number, takeover));
+
+        for PendingConfirmation { command_id, takeover } in self.removed.take_confirmations() {
+            if !self.fencings().flat_map(Fencing::command_ids).any(|other| other == command_id) {
+                cx.effects.push(TakeoverEffect::FenceRemoved(command_id, takeover));
             }
         }
-    }
-
-    fn release_removed_leases(&mut self, cx: &mut Context<'_>) {
-        self.removed.leases.retain_mut(|(session, is_clean)| {
-            session.advance_lease(Intent::Release, "", *is_clean, &mut self.next_query, cx);
-            session.lease().resume_state().is_some()
-        });
     }
 
     /// Runs one update step for the `vrrp_takeover` block at `index`. Returns whether it changed something,
@@ -318,7 +301,7 @@ impl Coordinator {
 
     /// Shortens the etcd leases by the time for which the machine was suspended.
     pub(crate) fn record_suspend(&mut self, duration: Duration) {
-        for session in self.entries.iter_mut().filter_map(TakeoverEntry::session_mut) {
+        for session in self.sessions_mut() {
             session.lease_mut().account_for_suspend(duration);
         }
     }
@@ -327,7 +310,8 @@ impl Coordinator {
     pub(crate) fn probe_leases(&mut self, slots: &[Slot], cx: &mut Context<'_>) {
         for entry in &mut self.entries {
             if entry.members().iter().any(|slot| slots.contains(slot))
-                && let Some(session) = entry.session_mut().filter(|session| session.peer_needs_grant())
+                && let Some(session) = entry.session_mut()
+                && session.peer_needs_grant()
             {
                 session.probe_mut().request(cx.now);
                 entry.advance_probe(&mut self.next_query, cx);
@@ -338,16 +322,21 @@ impl Coordinator {
     /// Passes an etcd response to the component that sent the request: the health probe, fencing or the
     /// lease.
     pub(crate) fn handle_response(&mut self, now: Instant, response: &QueryReply) {
-        let mut sessions = self.entries.iter_mut().filter_map(TakeoverEntry::session_mut);
-        if sessions.any(|session| session.handle_probe_response(now, response))
-            || self.fencings_mut().any(|fencing| fencing.handle_reply(now, response))
-        {
-            return;
+        for session in self.sessions_mut() {
+            if session.handle_probe_response(now, response) {
+                return;
+            }
         }
-        let removed = self.removed.leases.iter_mut().map(|(session, _)| session);
-        for session in self.entries.iter_mut().filter_map(TakeoverEntry::session_mut).chain(removed) {
+        for fencing in self.fencings_mut() {
+            if fencing.handle_reply(now, response) {
+                return;
+            }
+        }
+
+        for session in self.sessions_mut() {
             session.lease_mut().handle_reply(now, response.clone());
         }
+        self.removed.handle_response(now, response);
     }
 
     /// Passes the result of a resource agent or fence agent to the component that started it. The result is
@@ -358,11 +347,19 @@ impl Coordinator {
             self.is_dirty = true;
         } else if let CallResult::Ended(outcome, _) = result {
             for (id, outcome) in self.fence_calls.handle_exit(id, outcome) {
-                let _ = self.fencings_mut().any(|fencing| fencing.handle_exit(now, id, outcome));
+                for fencing in self.fencings_mut() {
+                    if fencing.handle_exit(now, id, outcome) {
+                        break;
+                    }
+                }
             }
         } else if result == CallResult::Postponed {
             for id in self.fence_calls.postponed(id) {
-                let _ = self.fencings_mut().any(|fencing| fencing.postpone(now, id));
+                for fencing in self.fencings_mut() {
+                    if fencing.postpone(now, id) {
+                        break;
+                    }
+                }
             }
         }
     }
@@ -383,21 +380,31 @@ impl Coordinator {
         let confirmed: BTreeSet<u32> = self.fencings().flat_map(Fencing::confirmed).collect();
         let pending: BTreeSet<u32> = self.fencings().flat_map(Fencing::unconfirmed).collect();
         for &number in confirmed.difference(&pending) {
-            let mut results: Vec<(Arc<str>, Arc<str>, ConfirmationResult)> = Vec::new();
-            for entry in &mut self.entries {
-                let name: Arc<str> = entry.name().into();
-                let Some(fencing) = entry.fencing_mut() else { continue };
-                let nodes = fencing.take_confirmed(number).into_iter();
-                results.extend(nodes.map(|(node, result)| (name.clone(), node.into(), result)));
-            }
-            // A node need not be listed in every `vrrp_takeover` block, so it is reported as unknown only if
-            // none lists it.
-            let is_unknown = |result: &ConfirmationResult| matches!(result, ConfirmationResult::Unknown(_));
-            let listed = results.iter().filter(|(.., result)| !is_unknown(result));
-            let listed: Vec<Arc<str>> = listed.map(|(_, node, _)| node.clone()).collect();
-            results.retain(|(_, node, result)| !is_unknown(result) || !listed.contains(node));
-            cx.effects.push(TakeoverEffect::FenceConfirmed(number, results));
+            cx.effects.push(TakeoverEffect::FenceConfirmed(number, self.take_confirmations(number)));
         }
+    }
+
+    /// Takes the results of the `vrrpd fenced` command `number` from all `vrrp_takeover` blocks.
+    fn take_confirmations(&mut self, number: u32) -> Vec<NodeConfirmation> {
+        let mut confirmations = Vec::new();
+        for entry in &mut self.entries {
+            let name: Arc<str> = entry.name().into();
+            let Some(fencing) = entry.fencing_mut() else { continue };
+            for (node, result) in fencing.take_confirmed(number) {
+                confirmations.push(NodeConfirmation { takeover: name.clone(), node: node.into(), result });
+            }
+        }
+
+        // A node need not be listed in every `vrrp_takeover` block, so it is reported as unknown only if
+        // none lists it.
+        let mut listed = Vec::new();
+        for confirmation in &confirmations {
+            if confirmation.is_listed() {
+                listed.push(confirmation.node.clone());
+            }
+        }
+        confirmations.retain(|confirmation| confirmation.is_listed() || !listed.contains(&confirmation.node));
+        confirmations
     }
 
     /// Returns the services of the `vrrp_takeover` block that lists `service`.
@@ -422,7 +429,8 @@ impl Coordinator {
 
     /// Suspends or resumes the monitoring of `service`. Returns whether the service exists.
     pub(crate) fn set_managed(&mut self, service: &str, is_managed: bool) -> bool {
-        self.of_service_mut(service).is_some_and(|takeover| takeover.set_managed(service, is_managed).is_ok())
+        let Some(takeover) = self.of_service_mut(service) else { return false };
+        takeover.set_managed(service, is_managed).is_ok()
     }
 
     pub(crate) fn is_shutting_down(&self) -> bool {
@@ -456,17 +464,20 @@ impl Coordinator {
             fencing.stop(&mut commands);
         }
         cx.effects.extend(self.fence_calls.merge(commands).map(TakeoverEffect::Fence));
+
         for entry in &mut self.entries {
             entry.release_lease(&mut self.next_query, cx);
         }
-        for (session, _) in &mut self.removed.leases {
-            session.lease_mut().abandon_query(cx.now);
-        }
-        self.release_removed_leases(cx);
+        self.removed.abandon_queries(cx.now);
+        self.removed.release_leases(&mut self.next_query, cx);
     }
 
     fn is_idle(&self) -> bool {
         self.entries.iter().all(|entry| entry.services().is_idle())
+    }
+
+    fn sessions_mut(&mut self) -> impl Iterator<Item = &mut EtcdSession> {
+        self.entries.iter_mut().filter_map(TakeoverEntry::session_mut)
     }
 
     fn fencings(&self) -> impl Iterator<Item = &Fencing> {
@@ -476,4 +487,15 @@ impl Coordinator {
     fn fencings_mut(&mut self) -> impl Iterator<Item = &mut Fencing> {
         self.entries.iter_mut().filter_map(TakeoverEntry::fencing_mut)
     }
+}
+
+/// Returns the instances of a `vrrp_takeover` block in configuration order.
+fn member_slots(settings: &VrrpTakeover, model: &Model) -> Vec<Slot> {
+    let mut members = Vec::new();
+    for (slot, instance) in Slot::enumerate(&model.instances) {
+        if settings.members.iter().any(|name| **name == *instance.name) {
+            members.push(slot);
+        }
+    }
+    members
 }

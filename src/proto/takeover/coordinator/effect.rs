@@ -42,12 +42,26 @@ pub(crate) enum TakeoverEffect {
     NotifyGroup(Slot),
     /// Send notifications for every sync group whose state has changed.
     NotifyAllGroups,
-    /// Reply to the `vrrpd fenced` command with this ID. Each entry is a `vrrp_takeover` name, a node name
-    /// and the result for that node.
-    FenceConfirmed(u32, Vec<(Arc<str>, Arc<str>, ConfirmationResult)>),
+    /// Reply to the `vrrpd fenced` command with this ID.
+    FenceConfirmed(u32, Vec<NodeConfirmation>),
     /// Fail the `vrrpd fenced` command with this ID, because a reload removed fencing from the named
     /// `vrrp_takeover` block.
     FenceRemoved(u32, Arc<str>),
+}
+
+/// The result of `vrrpd fenced` for one node in one `vrrp_takeover` block.
+#[derive(Debug)]
+pub(crate) struct NodeConfirmation {
+    pub(crate) takeover: Arc<str>,
+    pub(crate) node: Arc<str>,
+    pub(crate) result: ConfirmationResult,
+}
+
+impl NodeConfirmation {
+    /// Whether the `vrrp_takeover` block lists the node.
+    pub(super) fn is_listed(&self) -> bool {
+        !matches!(self.result, ConfirmationResult::Unknown(_))
+    }
 }
 
 /// A command for one VRRP instance of a `vrrp_takeover` block.

@@ -259,19 +259,24 @@ impl TakeoverEntry {
         if self.restrictions.is_penalized {
             conditions.priority = Priority::clamped(1);
         }
+
         if member.state() != State::Master && !is_resuming {
             conditions.abstains = self.restrictions.abstains;
-        } else if !self.services.is_stopped() {
-            // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
-            if conditions.admin_state == AdminState::Maintenance {
-                conditions.admin_state = AdminState::Ordinary;
-            }
-            if !conditions.faults.is_empty() && conditions.can_advertise() {
-                conditions.faults.clear();
-                conditions.defers_fault = true;
-                if !is_resuming {
-                    conditions.priority = member.priority();
-                }
+            return;
+        }
+        if self.services.is_stopped() {
+            return;
+        }
+
+        // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
+        if conditions.admin_state == AdminState::Maintenance {
+            conditions.admin_state = AdminState::Ordinary;
+        }
+        if !conditions.faults.is_empty() && conditions.can_advertise() {
+            conditions.faults.clear();
+            conditions.defers_fault = true;
+            if !is_resuming {
+                conditions.priority = member.priority();
             }
         }
     }
@@ -284,11 +289,12 @@ impl TakeoverEntry {
     /// Resumes the etcd lease of the previous VRRP worker. Instances without a valid lease will give up their
     /// VIPs.
     pub(super) fn resume_lease(&mut self, saved: &[SavedLease], cx: &mut Context<'_>) {
-        let saved = saved.iter().find(|(name, ..)| name == self.name());
+        let saved = saved.iter().find(|saved| saved.takeover == self.name());
         let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
-        if let Some((_, id, until)) = saved {
+        if let Some(SavedLease { id, until, .. }) = saved {
             lease.resume(cx.now, *id, until.filter(|until| *until > cx.now));
         }
+
         self.applied.valid_until = lease.valid_until();
         for slot in &self.members {
             self.apply_lease(*slot, cx);
@@ -308,17 +314,20 @@ impl TakeoverEntry {
         saved: Option<SavedTakeover>,
         conditions: &HashMap<String, Condition>,
     ) -> Vec<Slot> {
-        let was_master = |slot: &Slot| previous[*slot].is_some_and(|state| state.state == State::Master);
+        let mut masters = self.members.clone();
+        masters.retain(|slot| previous[*slot].is_some_and(|state| state.state == State::Master));
         let may_resume = self.session.is_none() || self.applied.valid_until.is_some();
-        let has_vips = may_resume && self.members.iter().any(was_master);
-        let was_withheld = |saved: &SavedTakeover| {
-            self.members.iter().all(|slot| {
-                previous[*slot].is_some_and(|state| saved.was_withheld(now, &model.instances[*slot], state))
-            })
+        let has_vips = may_resume && !masters.is_empty();
+        let is_withheld = match &saved {
+            Some(saved) => may_resume && self.were_all_withheld(now, model, previous, saved),
+            None => false,
         };
-        let is_withheld = may_resume && saved.as_ref().is_some_and(was_withheld);
-        let lease = self.session().and_then(|session| session.lease().resume_state());
-        if has_vips && let (Some(fencing), Some((lease, _))) = (&mut self.fencing, lease) {
+
+        if has_vips
+            && let Some(fencing) = &mut self.fencing
+            && let Some(session) = &self.session
+            && let Some((lease, _)) = session.lease().resume_state()
+        {
             fencing.resume(lease);
         }
 
@@ -332,7 +341,27 @@ impl TakeoverEntry {
             is_penalized: self.services.penalty_until().is_some(),
             abstains: self.services.abstains(),
         };
-        self.members.iter().copied().filter(|slot| is_withheld || (has_vips && was_master(slot))).collect()
+
+        if is_withheld {
+            self.members.clone()
+        } else if has_vips {
+            masters
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Whether all instances were advertising but withholding their VIPs when the previous VRRP worker died.
+    fn were_all_withheld(
+        &self,
+        now: Instant,
+        model: &Model,
+        previous: &[Option<&ResumeState>],
+        saved: &SavedTakeover,
+    ) -> bool {
+        self.members.iter().all(|slot| {
+            previous[*slot].is_some_and(|state| saved.was_withheld(now, &model.instances[*slot], state))
+        })
     }
 
     /// Passes the state of the etcd lease to the instances during a reload, before any of them acts on the
@@ -359,24 +388,24 @@ impl TakeoverEntry {
         calls: &mut SharedCalls,
         cx: &mut Context<'_>,
     ) -> bool {
-        let (now, node) = (cx.now, self.node_name(cx.view));
-        let (Some(fencing), Some(session)) = (&mut self.fencing, &self.session) else { return false };
-        let lease = session.lease().resume_state();
-        let new_id = || unique_lease_id("stop", &self.services.settings().name, &node, cx.view.unix_time());
-        let node_state = NodeState {
-            lease: lease.filter(|(_, until)| until.is_some()).map(|(id, _)| id),
-            has_unconfirmed_lease: lease.is_some_and(|(_, until)| until.is_none()),
-            is_clean: self.services.is_clean(),
-            failed_stop: self.services.has_failed_stop().then(new_id),
-        };
-        let before = (fencing.is_clear(), fencing.is_backing_off());
+        let now = cx.now;
+        let node = self.node_name(cx.view);
+        let Some(fencing) = &mut self.fencing else { return false };
+        let Some(session) = &self.session else { return false };
+        let was_clear = fencing.is_clear();
+        let was_backing_off = fencing.is_backing_off();
+
+        let node_state = node_state(session.lease(), &self.services, &node, cx.view);
         let mut commands = Vec::new();
         let request = fencing.poll(now, node_state, ids, &mut commands);
         cx.effects.extend(calls.merge(commands).map(TakeoverEffect::Fence));
-        cx.effects.extend(request.map(|request| session.query(request, &node, true)));
+        if let Some(request) = request {
+            cx.effects.push(session.query(request, &node, true));
+        }
+
         self.fence_penalty_until.take_if(|until| *until <= now || fencing.is_clear());
         let must_resign = fencing.take_resignation();
-        let has_changed = (fencing.is_clear(), fencing.is_backing_off()) != before;
+        let has_changed = fencing.is_clear() != was_clear || fencing.is_backing_off() != was_backing_off;
         if must_resign {
             // Without the penalty this node would preempt the next master, and fail to fence again.
             self.fence_penalty_until = Some(now + self.services.settings().fail_time);
@@ -390,18 +419,21 @@ impl TakeoverEntry {
     /// be MASTER.
     pub(super) fn sync_lease(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(lease) = self.session().map(EtcdSession::lease) else { return false };
-        let (valid_until, is_without_etcd) = (lease.valid_until(), lease.is_held_without_etcd());
-        let (current, is_valid) = (AppliedLease { valid_until, is_without_etcd }, valid_until.is_some());
+        let current =
+            AppliedLease { valid_until: lease.valid_until(), is_without_etcd: lease.is_held_without_etcd() };
+        let is_valid = current.valid_until.is_some();
         let before = std::mem::replace(&mut self.applied, current);
         if before == current && self.elections(cx.view).all(|member| member.lacks_lease() != is_valid) {
             return false;
         }
+
         for slot in &self.members {
             self.apply_lease(*slot, cx);
         }
         if is_valid && before.valid_until.is_some() {
             return false;
         }
+
         let command = if !is_valid {
             MemberCommand::LoseLease
         } else if self.lease_intent(cx.view).is_acquiring() {
@@ -416,7 +448,9 @@ impl TakeoverEntry {
 
     fn apply_lease(&self, slot: Slot, cx: &mut Context<'_>) {
         let Some(session) = &self.session else { return };
-        let (is_valid, is_without_etcd) = (self.applied.valid_until.is_some(), self.applied.is_without_etcd);
+        let is_valid = self.applied.valid_until.is_some();
+        let is_without_etcd = self.applied.is_without_etcd;
+
         cx.effects.push(TakeoverEffect::SetLease { slot, is_valid, is_without_etcd });
         if is_valid {
             cx.effects.push(TakeoverEffect::Expire(cx.view.id(slot), session.lease().expires()));
@@ -426,16 +460,20 @@ impl TakeoverEntry {
     /// Sends the lease queries and health probes that are due to etcd.
     pub(super) fn query_etcd(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let Context { now, view, .. } = *cx;
-        let (can_be_fenced, is_fencing) = (self.can_be_fenced(), self.is_fencing());
+        let can_be_fenced = self.can_be_fenced();
+        let is_fencing = self.is_fencing();
         let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
+
         for slot in &self.members {
             if view.instance(*slot).election().doubts_lease() {
                 lease.record_rival();
                 cx.effects.push(TakeoverEffect::ClearDoubt(*slot));
             }
         }
+
         let members = self.members.iter().map(|slot| view.instance(*slot));
         self.preemption.update(now, lease.challenger(), members, &self.services, can_be_fenced, is_fencing);
+
         self.advance_lease(self.lease_intent(view), next_id, cx);
         self.advance_probe(next_id, cx);
     }
@@ -450,10 +488,8 @@ impl TakeoverEntry {
     pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let node = self.node_name(cx.view);
         let followers = self.elections(cx.view).filter(|member| member.follows_a_master());
-        let down_time = |member: &Election| {
-            master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
-        };
-        let master_down = followers.map(down_time).max();
+        let master_down = followers.map(master_down_interval).max();
+
         let Some(session) = &mut self.session else { return };
         session.probe_mut().set_master(master_down);
         session.advance_probe(&node, next_id, cx);
@@ -465,7 +501,9 @@ impl TakeoverEntry {
         let Some(session) = &mut self.session else { return };
         session.lease_mut().abandon_query(cx.now);
         self.advance_lease(Intent::Release, next_id, cx);
-        if let (Some(session), Some(fencing)) = (&self.session, &self.fencing)
+
+        if let Some(session) = &self.session
+            && let Some(fencing) = &self.fencing
             && session.lease().resume_state().is_none()
             && self.services.is_clean()
             && let Some(lease) = fencing.remaining_record()
@@ -484,18 +522,15 @@ impl TakeoverEntry {
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
         let is_elected =
             !is_backing_off && !is_stopping && self.elections(view).all(Election::is_ready_to_claim);
-        if is_master || is_elected {
-            let skews =
-                self.elections(view).map(|member| skew(member.priority(), member.settings().advert_interval));
-            let skew = skews.max().unwrap_or_default();
-            match self.preemption_claim(view).filter(|_| !is_master) {
-                Some(claim) => Intent::Preempt(skew, claim),
-                None => Intent::Acquire(skew),
-            }
-        } else if self.services.is_stopped() {
-            Intent::Release
+        if !is_master && !is_elected {
+            return if self.services.is_stopped() { Intent::Release } else { Intent::Keep };
+        }
+
+        let skew = self.elections(view).map(skew_time).max().unwrap_or_default();
+        if !is_master && let Some(claim) = self.preemption_claim(view) {
+            Intent::Preempt(skew, claim)
         } else {
-            Intent::Keep
+            Intent::Acquire(skew)
         }
     }
 
@@ -522,16 +557,25 @@ impl TakeoverEntry {
     ) -> bool {
         let Context { now, view, .. } = *cx;
         self.target = self.await_tie_break(now, self.choose_target(is_shutting_down, view));
+
         let is_in_maintenance = self.members.iter().any(|slot| view.is_in_maintenance(*slot));
-        if std::mem::replace(&mut self.was_in_maintenance, is_in_maintenance) && !is_in_maintenance {
+        if self.was_in_maintenance && !is_in_maintenance {
             // The work may have started a service, as package upgrades do.
             self.services.verify(now);
         }
+        self.was_in_maintenance = is_in_maintenance;
+
         let mut commands = Vec::new();
         let left_running = self.services.left_running().count();
         let is_due = self.services.deadline().is_some_and(|at| at <= now);
         self.services.poll(now, self.target, next_call, &mut commands);
         *is_dirty |= is_due || !commands.is_empty() || self.services.left_running().count() != left_running;
+
+        self.forward_service_commands(commands, cx)
+    }
+
+    /// Turns the commands of the services into effects. Returns whether the VIPs must be added or removed.
+    fn forward_service_commands(&self, commands: Vec<ServiceCommand>, cx: &mut Context<'_>) -> bool {
         let mut have_vips_changed = false;
         for command in commands {
             let member_command = match command {
@@ -545,6 +589,7 @@ impl TakeoverEntry {
             self.command_members(member_command, cx);
             have_vips_changed = true;
         }
+
         if have_vips_changed {
             self.notify_group(cx);
         }
@@ -555,14 +600,11 @@ impl TakeoverEntry {
         if !self.is_master(view) {
             return Goal::Stop;
         }
-        let must_leave = |slot| {
-            view.instance(slot).election().conditions().defers_fault
-                || view.is_in_maintenance(slot)
-                || view.is_forced_away(slot)
-        };
-        let is_leaving = is_shutting_down || self.members.iter().copied().any(must_leave);
+
+        let is_leaving = is_shutting_down || self.members.iter().any(|slot| must_leave(*slot, view));
         let is_moving =
             self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
+
         if is_leaving || (is_moving && self.can_be_fenced()) {
             Goal::Leave
         } else if is_moving {
@@ -584,6 +626,7 @@ impl TakeoverEntry {
             TieBreak::ContestedUntil(until) if now < until => self.tie_break,
             TieBreak::NotMaster | TieBreak::ContestedUntil(_) | TieBreak::Won => TieBreak::Won,
         };
+
         if target == Goal::Run && self.tie_break != TieBreak::Won { Goal::Hold } else { target }
     }
 
@@ -595,12 +638,15 @@ impl TakeoverEntry {
         if has_given_up {
             self.services.finish_giving_up(cx.now);
         }
+
         let restrictions = Restrictions {
             awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
             is_penalized: self.services.penalty_until().is_some() || self.fence_penalty_until.is_some(),
             abstains: self.target == Goal::Stop && self.services.abstains(),
         };
-        let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;
+        let has_changed = self.restrictions != restrictions;
+        self.restrictions = restrictions;
+
         // Instances in maintenance or with a deferred fault leave MASTER once the services have stopped.
         let may_leave = is_stopped && matches!(self.target, Goal::Leave | Goal::Move);
         let must_reassess = has_changed || may_leave || self.has_left_early(cx.view);
@@ -614,17 +660,13 @@ impl TakeoverEntry {
         if must_reassess || has_given_up {
             self.notify_group(cx);
         }
+
         has_changed || has_given_up || has_yielded
     }
 
     /// Whether the instances have left MASTER while [`Self::restrict`] was still deferring a fault or maintenance.
     fn has_left_early(&self, view: &dyn InstanceView) -> bool {
-        let is_deferring = |slot: &Slot| {
-            let conditions = view.instance(*slot).election().conditions();
-            conditions.defers_fault
-                || (view.is_in_maintenance(*slot) && conditions.admin_state != AdminState::Maintenance)
-        };
-        self.target == Goal::Stop && self.members.iter().any(is_deferring)
+        self.target == Goal::Stop && self.members.iter().any(|slot| is_deferring(*slot, view))
     }
 
     /// Steps down for a higher-priority node if it still requests the etcd lease. Returns whether the
@@ -643,7 +685,9 @@ impl TakeoverEntry {
     }
 
     fn notify_group(&self, cx: &mut Context<'_>) {
-        cx.effects.extend(self.members.first().copied().map(TakeoverEffect::NotifyGroup));
+        if let Some(&slot) = self.members.first() {
+            cx.effects.push(TakeoverEffect::NotifyGroup(slot));
+        }
     }
 
     fn elections<'a>(&'a self, view: &'a dyn InstanceView) -> impl Iterator<Item = &'a Election> {
@@ -661,7 +705,53 @@ impl TakeoverEntry {
 
     /// Returns this node's name in etcd: the source address of the first instance's adverts.
     fn node_name(&self, view: &dyn InstanceView) -> String {
-        let source = self.elections(view).next().and_then(Election::source);
-        source.map_or_else(|| "a node without an address".to_owned(), |source| source.to_string())
+        match self.elections(view).next().and_then(Election::source) {
+            Some(source) => source.to_string(),
+            None => "a node without an address".to_owned(),
+        }
     }
+}
+
+/// Returns the state of this node's lease and services, on which fencing depends.
+fn node_state(lease: &Lease, services: &Takeover, node: &str, view: &dyn InstanceView) -> NodeState {
+    let mut state = NodeState {
+        lease: None,
+        has_unconfirmed_lease: false,
+        is_clean: services.is_clean(),
+        failed_stop: None,
+    };
+
+    if let Some((id, valid_until)) = lease.resume_state() {
+        if valid_until.is_some() {
+            state.lease = Some(id);
+        } else {
+            state.has_unconfirmed_lease = true;
+        }
+    }
+    if services.has_failed_stop() {
+        state.failed_stop = Some(unique_lease_id("stop", &services.settings().name, node, view.unix_time()));
+    }
+    state
+}
+
+/// Whether a fault, maintenance mode or a forced command requires the instance to leave MASTER.
+fn must_leave(slot: Slot, view: &dyn InstanceView) -> bool {
+    view.instance(slot).election().conditions().defers_fault
+        || view.is_in_maintenance(slot)
+        || view.is_forced_away(slot)
+}
+
+/// Whether [`TakeoverEntry::restrict`] is deferring a fault or the maintenance mode of the instance.
+fn is_deferring(slot: Slot, view: &dyn InstanceView) -> bool {
+    let conditions = view.instance(slot).election().conditions();
+    conditions.defers_fault
+        || (view.is_in_maintenance(slot) && conditions.admin_state != AdminState::Maintenance)
+}
+
+fn master_down_interval(member: &Election) -> Duration {
+    master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
+}
+
+fn skew_time(member: &Election) -> Duration {
+    skew(member.priority(), member.settings().advert_interval)
 }

@@ -12,6 +12,7 @@ mod entry;
 mod preemption;
 mod problems;
 mod readiness;
+mod removed;
 mod saved;
 mod selection;
 mod session;

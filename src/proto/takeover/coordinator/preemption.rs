@@ -21,8 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The state of an etcd lease holder that a higher-priority node may preempt.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LeasePreemption {
-    /// The higher-priority node that is preempting this one, and when its request for the lease was last seen in etcd.
-    challenger: Option<(Challenger, Instant)>,
+    challenger: Option<AcceptedChallenger>,
     /// Start of the [`DAMPING`] period, in which this node refuses to be preempted again. The period does not
     /// elapse while the node is not MASTER.
     damped_since: Option<Instant>,
@@ -31,6 +30,14 @@ pub(super) struct LeasePreemption {
     /// A preemption was aborted because a service failed to stop. Each attempt interrupts the services, so
     /// preemption is refused until `vrrpd service NAME cleanup`.
     is_blocked: bool,
+}
+
+/// The higher-priority node that is preempting this one.
+#[derive(Clone, Copy, Debug)]
+struct AcceptedChallenger {
+    request: Challenger,
+    /// When the request for the lease was last seen in etcd.
+    last_seen: Instant,
 }
 
 impl LeasePreemption {
@@ -54,57 +61,84 @@ impl LeasePreemption {
         is_fencing: bool,
     ) {
         if !members.clone().any(|member| member.state() == State::Master) {
-            *self = Self { damped_since: self.damped_since.map(|_| now), ..Self::default() };
+            let damped_since = if self.damped_since.is_some() { Some(now) } else { None };
+            *self = Self { damped_since, ..Self::default() };
             return;
         }
+
         let own = members.clone().map(|instance| instance.election().priority()).min();
         self.highest = own.max(self.highest);
-        let request = request.filter(|request| {
-            own.is_some_and(|own| request.challenge.priority > own)
-                && members.clone().all(|member| member.election().source() != Some(request.address))
-        });
-        let name = &takeover.settings().name;
-        if let Some((Challenger { address, .. }, last_seen)) = &mut self.challenger {
-            let is_stuck = takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop());
-            if is_stuck && !can_be_fenced {
-                warn!(
-                    "({name}) refusing preemption by {address}: a service failed to stop; staying MASTER until \
-                     `vrrpd service NAME cleanup` or a switchover"
-                );
-                self.challenger = None;
-                self.is_blocked = true;
-            } else if request.is_some() {
-                *last_seen = now;
-            } else if now.since(*last_seen) > REQUEST_TIMEOUT {
-                info!("({name}) {address} no longer requests the lease; staying MASTER");
-                self.challenger = None;
-                self.damped_since = Some(now);
-            }
+        let request = request.filter(|request| is_from_higher_priority_peer(request, own, members));
+        if self.is_in_progress() {
+            self.continue_or_cancel(now, request.is_some(), takeover, can_be_fenced);
             return;
         }
+
         let Some(request) = request else { return };
         self.is_blocked = self.is_blocked && has_stop_failure(takeover);
         if (self.is_blocked || takeover.has_failed_stop()) && !can_be_fenced {
             return;
         }
+
         // If this node's priority has dropped, a local health check has failed, so the challenger is not
         // flapping.
         let is_urgent = request.challenge.is_manual || own < self.highest;
         let is_damped = !is_urgent && self.damped_since.is_some_and(|since| now.since(since) < DAMPING);
         // A handover during fencing would make the challenger start the fencing again.
         if !is_damped && !is_fencing {
-            let (address, priority) = (request.address, request.challenge.priority);
+            let name = &takeover.settings().name;
+            let address = request.address;
+            let priority = request.challenge.priority;
             info!("({name}) {address} requests the lease with the higher priority {priority}; handing over");
-            self.challenger = Some((request, now));
+            self.challenger = Some(AcceptedChallenger { request, last_seen: now });
+        }
+    }
+
+    /// Cancels the preemption in progress if the services cannot stop, or if the lease is no longer requested.
+    fn continue_or_cancel(
+        &mut self,
+        now: Instant,
+        is_requested: bool,
+        takeover: &Takeover,
+        can_be_fenced: bool,
+    ) {
+        let Some(challenger) = &mut self.challenger else { return };
+        let name = &takeover.settings().name;
+        let address = challenger.request.address;
+
+        let is_stuck = takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop());
+        if is_stuck && !can_be_fenced {
+            warn!(
+                "({name}) refusing preemption by {address}: a service failed to stop; staying MASTER until \
+                 `vrrpd service NAME cleanup` or a switchover"
+            );
+            self.challenger = None;
+            self.is_blocked = true;
+        } else if is_requested {
+            challenger.last_seen = now;
+        } else if now.since(challenger.last_seen) > REQUEST_TIMEOUT {
+            info!("({name}) {address} no longer requests the lease; staying MASTER");
+            self.challenger = None;
+            self.damped_since = Some(now);
         }
     }
 
     /// Ends the preemption after the services have stopped. Returns the preempting node, if any.
     pub(super) fn finish(&mut self, now: Instant) -> Option<Challenger> {
-        let (challenger, _) = self.challenger.take()?;
+        let challenger = self.challenger.take()?;
         self.damped_since = Some(now);
-        Some(challenger)
+        Some(challenger.request)
     }
+}
+
+/// Whether `request` comes from another node, whose priority is higher than this node's `own`.
+fn is_from_higher_priority_peer<'a>(
+    request: &Challenger,
+    own: Option<Priority>,
+    mut members: impl Iterator<Item = &'a Instance>,
+) -> bool {
+    own.is_some_and(|own| request.challenge.priority > own)
+        && members.all(|member| member.election().source() != Some(request.address))
 }
 
 /// Whether a service's most recent failure was a failure to stop, and `vrrpd service NAME cleanup` has not

@@ -28,11 +28,14 @@ pub(crate) fn lease_problems<'a, I: Iterator<Item = &'a Instance>>(
     let is_preempting = members().any(|member| member.election().preempted_master().is_some());
     let has_no_master = session.lease().blocked_by().is_some() && !is_master && !is_preempting;
     let silence = members().map(silence_before_election).min().unwrap_or_default();
-    let mut problems = fencing_problems(entry, members().any(|member| member.election().follows_a_master()));
-    problems.extend(
-        etcd_unavailable(now, entry.name(), session, has_no_master)
-            .or_else(|| lease_missing(now, entry.name(), session, silence)),
-    );
+    let has_other_master = members().any(|member| member.election().follows_a_master());
+
+    let mut problems = fencing_problems(entry, has_other_master);
+    if let Some(problem) = etcd_unavailable(now, entry.name(), session, has_no_master) {
+        problems.push(problem);
+    } else if let Some(problem) = lease_missing(now, entry.name(), session, silence) {
+        problems.push(problem);
+    }
     problems
 }
 
@@ -43,14 +46,16 @@ fn etcd_unavailable(now: Instant, name: &str, session: &EtcdSession, has_no_mast
     // The probe may have failed long before this node needed the lease.
     let since =
         [lease.failure(), session.probe().error()].into_iter().flatten().map(|(since, _)| *since).min()?;
-    let (severity, consequence) = if has_no_master {
-        (Severity::Critical, "has no MASTER and cannot acquire its lease")
+
+    let severity = if has_no_master { Severity::Critical } else { Severity::Warning };
+    let consequence = if has_no_master {
+        "has no MASTER and cannot acquire its lease"
     } else if lease.is_held_without_etcd() {
-        (Severity::Warning, "holds its VIPs without a lease")
+        "holds its VIPs without a lease"
     } else if lease.is_failing() && lease.is_granted() {
-        (Severity::Warning, "cannot renew its lease")
+        "cannot renew its lease"
     } else {
-        (Severity::Warning, "would be unable to acquire its lease in a failover")
+        "would be unable to acquire its lease in a failover"
     };
     let cause = format_args!("etcd is unavailable, so {name} {consequence}: {error}");
     Some(
@@ -62,20 +67,19 @@ fn etcd_unavailable(now: Instant, name: &str, session: &EtcdSession, has_no_mast
 /// part of an ordinary failover; `silence` is for how long that node had been dead when the wait began.
 fn lease_missing(now: Instant, name: &str, session: &EtcdSession, silence: Duration) -> Option<Problem> {
     let lease = session.lease();
-    let problem =
-        |since, cause: String| Problem::new(Code::LeaseMissing, ObjectKind::Takeover, name, since, cause);
     if let Some((since, BlockedBy::Holder(holder))) = lease.blocked_by() {
         let expiry = (lease.ttl() + EXPIRY_DELAY).saturating_sub(silence).max(DEBOUNCE);
-        return (now.since(since) > expiry).then(|| {
-            problem(
-                since,
-                format!("{holder} holds the lease of {name}, but its adverts do not reach this node"),
-            )
-        });
+        if now.since(since) <= expiry {
+            return None;
+        }
+        let cause = format!("{holder} holds the lease of {name}, but its adverts do not reach this node");
+        return Some(Problem::new(Code::LeaseMissing, ObjectKind::Takeover, name, since, cause));
     }
+
     let while_preempting = lease.unleased_master_since().filter(|since| now.since(*since) >= DEBOUNCE);
     let since = while_preempting.or(session.probe().unleased_master_since())?;
-    Some(problem(since, format!("Another node is MASTER of {name} without holding its etcd lease")))
+    let cause = format!("Another node is MASTER of {name} without holding its etcd lease");
+    Some(Problem::new(Code::LeaseMissing, ObjectKind::Takeover, name, since, cause))
 }
 
 /// Returns for how long a MASTER has at least been dead when its backup's master down timer expires.
@@ -88,24 +92,36 @@ fn silence_before_election(backup: &Instance) -> Duration {
 fn fencing_problems(entry: &TakeoverEntry, has_other_master: bool) -> Vec<Problem> {
     let Some(fencing) = entry.fencing() else { return Vec::new() };
     let name = entry.name();
-    let pending =
-        fencing.blocker().filter(|_| !has_other_master).map(|FenceProblem { since, node, detail }| {
-            let cause = format!("The services of {name} are waiting for {node}: {detail}");
-            if node == ETCD {
-                Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, *since, cause)
-                    .with_severity(Severity::Critical)
-            } else {
-                Problem::new(Code::FencingPending, ObjectKind::Node, node, *since, cause)
-            }
-        });
-    let unfenceable = fencing.self_check_problem().map(|FenceProblem { since, node, detail }| {
+    let mut problems = Vec::new();
+
+    let blocker = if has_other_master { None } else { fencing.blocker() };
+    if let Some(blocker) = blocker {
+        problems.push(services_waiting(name, blocker));
+    }
+
+    if let Some(FenceProblem { since, node, detail }) = fencing.self_check_problem() {
         let cause = format_args!("Other nodes may be unable to fence {node}: {detail}");
-        Problem::new(Code::FencingUnavailable, ObjectKind::Node, node, *since, cause)
-    });
-    let penalty = entry.fence_penalty_until().filter(|_| pending.is_none()).map(|until| {
+        problems.push(Problem::new(Code::FencingUnavailable, ObjectKind::Node, node, *since, cause));
+    }
+
+    if blocker.is_none()
+        && let Some(until) = entry.fence_penalty_until()
+    {
         let since = until - entry.services().settings().fail_time;
         let cause = format_args!("This node failed to fence a peer, so {name} has the lowest priority");
-        Problem::new(Code::FencingUnavailable, ObjectKind::Takeover, name, since, cause)
-    });
-    [pending, unfenceable, penalty].into_iter().flatten().collect()
+        problems.push(Problem::new(Code::FencingUnavailable, ObjectKind::Takeover, name, since, cause));
+    }
+    problems
+}
+
+/// Returns the problem of the block `name`, whose services wait for etcd or for a node to be fenced.
+fn services_waiting(name: &str, blocker: &FenceProblem) -> Problem {
+    let FenceProblem { since, node, detail } = blocker;
+    let cause = format!("The services of {name} are waiting for {node}: {detail}");
+    if node == ETCD {
+        Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, *since, cause)
+            .with_severity(Severity::Critical)
+    } else {
+        Problem::new(Code::FencingPending, ObjectKind::Node, node, *since, cause)
+    }
 }

@@ -45,22 +45,32 @@ impl Readiness {
     pub(super) fn announce(&mut self, takeovers: &[TakeoverEntry], cx: &mut Context<'_>) {
         let Context { now, view, .. } = *cx;
         let before = std::mem::take(&mut self.schedules);
+
         for takeover in takeovers {
             if !takeover.is_fully_up(view) {
                 continue;
             }
             let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };
+
             let previous = before.iter().find(|previous| previous.member == member).copied();
             let mut schedule = previous.unwrap_or(Schedule { member, remaining: REPEAT, next_at: now });
             if schedule.remaining > 0 && schedule.next_at <= now {
                 schedule.remaining -= 1;
                 schedule.next_at = now + INTERVAL;
-                let members = takeover.members().iter().map(|slot| view.instance(*slot));
-                let active = members.filter(|member| !member.election().is_stalled(now));
-                let vips = active.filter_map(|member| member.vips().announced().first().copied());
-                cx.effects.extend(vips.map(TakeoverEffect::AnnounceReady));
+                announce_first_vips(takeover, cx);
             }
             self.schedules.push(schedule);
+        }
+    }
+}
+
+fn announce_first_vips(takeover: &TakeoverEntry, cx: &mut Context<'_>) {
+    for &slot in takeover.members() {
+        let member = cx.view.instance(slot);
+        if !member.election().is_stalled(cx.now)
+            && let Some(&vip) = member.vips().announced().first()
+        {
+            cx.effects.push(TakeoverEffect::AnnounceReady(vip));
         }
     }
 }

@@ -31,9 +31,14 @@ pub struct SavedTakeover {
 
 impl SavedTakeover {
     pub(super) fn of(takeover: &Takeover, is_master: bool) -> Self {
-        let (call, failures) = (takeover.running_call(), takeover.failure_record());
         let former = takeover.former_services().map(|(service, is_above)| (service.clone(), is_above));
-        Self { former: former.collect(), call, failures, is_master, ..Self::blank(takeover.settings()) }
+        Self {
+            former: former.collect(),
+            call: takeover.running_call(),
+            failures: takeover.failure_record(),
+            is_master,
+            ..Self::blank(takeover.settings())
+        }
     }
 
     /// Returns the initial state of a `vrrp_takeover` block that no earlier VRRP worker has run.
@@ -99,15 +104,18 @@ impl SavedTakeover {
     ) -> Takeover {
         let before = VrrpTakeover { above: self.above, below: self.below, ..settings.clone() };
         let mut takeover = Takeover::new(before, permits_vips, condition);
+
         for (service, is_above) in self.former {
             left_running.retain(|number| *number != service.number());
             takeover.add_former(service, is_above);
         }
         takeover.assume_left_running(left_running);
+
         takeover.restore(self.failures);
         if let Some(call) = self.call {
             takeover.adopt(call);
         }
+
         takeover.reconfigure(settings.clone());
         takeover
     }

@@ -74,10 +74,9 @@ impl<'a> Selection<'a> {
     /// Whether the services cannot finish starting until a retry succeeds or an operator intervenes, which
     /// can take indefinitely.
     pub(crate) fn is_start_stalled(self) -> bool {
-        let is_held = |status: ServiceStatus| {
-            matches!(status.state, ServiceState::StopFailed | ServiceState::Retrying) || !status.is_managed
-        };
-        self.takeovers().any(|takeover| takeover.pending().is_none() && takeover.statuses().any(is_held))
+        self.takeovers().any(|takeover| {
+            takeover.pending().is_none() && takeover.statuses().any(|status| stalls_start(&status))
+        })
     }
 
     /// Whether a service has `on_fail retry`, so that a master keeps the VIP when its start fails.
@@ -109,11 +108,15 @@ impl<'a> Selection<'a> {
     }
 
     fn last_failure(self, matches: impl Fn(&ServiceStatus, &Failure) -> bool) -> Option<FailedService> {
-        let failures = self.statuses().filter_map(|status| {
-            let failure = status.last_failure.clone().filter(|failure| matches(&status, failure))?;
-            Some(FailedService { service: status.name, failure })
-        });
-        failures.max_by_key(|failed| failed.failure.at)
+        let mut failures = Vec::new();
+        for status in self.statuses() {
+            if let Some(failure) = &status.last_failure
+                && matches(&status, failure)
+            {
+                failures.push(FailedService { service: status.name, failure: failure.clone() });
+            }
+        }
+        failures.into_iter().max_by_key(|failed| failed.failure.at)
     }
 
     /// Whether the VIPs cannot move to a peer, because etcd is unreachable and `on_store_loss keep` is set.
@@ -133,8 +136,14 @@ impl<'a> Selection<'a> {
 
     /// Returns why etcd would not grant a peer the lease, according to the latest probe.
     pub(crate) fn grant_error(self) -> Option<String> {
-        let mut held = self.sessions().filter(|session| session.peer_needs_grant());
-        held.find_map(|session| session.probe().result()?.as_ref().err()).map(ToString::to_string)
+        for session in self.sessions() {
+            if session.peer_needs_grant()
+                && let Some(Err(error)) = session.probe().result()
+            {
+                return Some(error.to_string());
+            }
+        }
+        None
     }
 
     /// Returns the extra time that moving the lease to a peer may take because its TTL is longer than the
@@ -195,6 +204,11 @@ impl<'a> Selection<'a> {
     }
 }
 
+/// Whether a service starts only after a retry or an operator's intervention.
+fn stalls_start(status: &ServiceStatus) -> bool {
+    matches!(status.state, ServiceState::StopFailed | ServiceState::Retrying) || !status.is_managed
+}
+
 /// The priority penalty of a node whose services have failed: its cause and its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailurePenalty {
@@ -213,11 +227,25 @@ impl FailurePenalty {
         if until.is_none() && !takeover.is_giving_up() {
             return None;
         }
-        let failures = takeover.statuses().filter_map(|service| {
-            let is_cause = service.is_failed && service.state != ServiceState::Retrying;
-            Some((is_cause, service.last_failure?.at, service.name))
-        });
-        let service = failures.max().map(|(.., name)| name);
+
+        let cause = takeover.statuses().filter_map(PenaltyCause::of).max();
+        let service = cause.map(|cause| cause.service);
         Some(Self { service, until, backoff_until: takeover.backoff_until() })
+    }
+}
+
+/// A failure that may have caused a penalty. The greatest one is reported, comparing the fields in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PenaltyCause {
+    /// Whether the service is still failed, and is not being retried.
+    is_final: bool,
+    at: Instant,
+    service: String,
+}
+
+impl PenaltyCause {
+    fn of(status: ServiceStatus) -> Option<Self> {
+        let is_final = status.is_failed && status.state != ServiceState::Retrying;
+        Some(Self { is_final, at: status.last_failure?.at, service: status.name })
     }
 }

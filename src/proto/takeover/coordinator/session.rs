@@ -10,9 +10,15 @@ use super::effect::{EtcdQuery, TakeoverEffect};
 use super::view::Context;
 use crate::takeover::lease::{EtcdProbe, Intent, Lease, LeaseId, Query, QueryId, QueryReply, Timeouts};
 
-/// An etcd lease as saved for a restart of the VRRP worker: the `vrrp_takeover` name, the lease ID, and until
-/// when the VIPs may be held.
-pub type SavedLease = (String, LeaseId, Option<Instant>);
+/// An etcd lease as saved for a restart of the VRRP worker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SavedLease {
+    /// Name of the `vrrp_takeover` block.
+    pub takeover: String,
+    pub id: LeaseId,
+    /// Until when the VIPs may be held.
+    pub until: Option<Instant>,
+}
 
 /// The etcd state of one `vrrp_takeover` block: the lease that its instances need to be MASTER, and the etcd
 /// health probe.
@@ -110,14 +116,22 @@ impl EtcdSession {
     /// Unless `is_clean`, a service may still run here, so revoking the lease leaves this node's fencing record in
     /// etcd.
     pub(super) fn query(&self, (id, query): (QueryId, Query), node: &str, is_clean: bool) -> TakeoverEffect {
-        let fencing_name =
-            self.fencing_name.clone().filter(|_| is_clean || !matches!(query, Query::Release(_)));
+        let keeps_record = !is_clean && matches!(query, Query::Release(_));
+        let fencing_name = if keeps_record { None } else { self.fencing_name.clone() };
         let timeouts = match query {
             Query::Acquire(_) | Query::Renew(_) => self.lease.timeouts(),
             _ => self.timeouts(),
         };
-        let (takeover, etcd, node) = (self.takeover.clone(), self.store.clone(), node.to_owned());
-        TakeoverEffect::Query(EtcdQuery { takeover, etcd, node, id, query, fencing_name, timeouts })
+
+        TakeoverEffect::Query(EtcdQuery {
+            takeover: self.takeover.clone(),
+            etcd: self.store.clone(),
+            node: node.to_owned(),
+            id,
+            query,
+            fencing_name,
+            timeouts,
+        })
     }
 
     /// Returns the timeouts for etcd queries other than acquiring or renewing the lease.
