@@ -328,11 +328,13 @@ impl Fencing {
             self.abandon_attempt(now, false, out);
         }
         // Acquiring or releasing a lease changes the fencing records.
-        let leases = |one: NodeState| (one.lease, one.has_unconfirmed_lease);
-        if leases(node_state) != leases(self.node_state) {
+        if node_state.lease != self.node_state.lease
+            || node_state.has_unconfirmed_lease != self.node_state.has_unconfirmed_lease
+        {
             self.reread_records(now);
         }
         self.node_state = node_state;
+
         self.backoff_until.take_if(|until| *until <= now);
         if let Some(node) = self.settings.of(&self.settings.own) {
             self.self_check.poll(now, &self.takeover, node, next_call, out);
@@ -341,20 +343,37 @@ impl Fencing {
         if self.in_flight.is_some_and(|(.., since)| since + self.query_timeout <= now) {
             self.record_query_failure(now);
         }
+
         self.resolve_confirmations(now);
         while self.step(now, next_call, out) {}
-        let query = self.next_query().filter(|_| self.in_flight.is_none() && self.next_query_at <= now)?;
-        let id = QueryId::allocate(next_query);
+
+        self.begin_query(now, next_query)
+    }
+
+    /// Returns the etcd query that is due, if any, and records it as in flight.
+    fn begin_query(&mut self, now: Instant, next_id: &mut u32) -> Option<(QueryId, Query)> {
+        if self.in_flight.is_some() || now < self.next_query_at {
+            return None;
+        }
+
+        let query = self.next_query()?;
+        let id = QueryId::allocate(next_id);
         self.in_flight = Some((id, query, now));
         if let Query::DeleteRecord(lease) = query {
-            let node =
-                self.records.iter().flatten().find(|record| record.lease == lease).map(|record| &record.node);
-            for one in self.confirmations.iter_mut().filter(|one| Some(&one.node) == node) {
-                one.is_in_flight = true;
-                one.was_sent = true;
-            }
+            self.mark_confirmations_sent(lease);
         }
         Some((id, query))
+    }
+
+    /// Marks the confirmations for the node whose fencing record, that of `lease`, is being deleted.
+    fn mark_confirmations_sent(&mut self, lease: LeaseId) {
+        let Some(record) = self.records.iter().flatten().find(|record| record.lease == lease) else { return };
+        for confirmation in &mut self.confirmations {
+            if confirmation.node == record.node {
+                confirmation.is_in_flight = true;
+                confirmation.was_sent = true;
+            }
+        }
     }
 
     /// Kills all fence agents at shutdown. The next lease holder starts fencing again.

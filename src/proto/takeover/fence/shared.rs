@@ -20,14 +20,30 @@ pub struct SharedCalls(Vec<SharedCall>);
 struct SharedCall {
     node: Arc<FenceNode>,
     action: AgentAction,
-    /// The IDs of the requests that share one fence agent process, each with the signal that its requester
-    /// wants sent, if any. The process runs under the first ID.
-    callers: Vec<(CallId, Option<AgentSignal>)>,
+    /// The requests that share one fence agent process. The process runs under the ID of the first.
+    callers: Vec<Caller>,
+}
+
+#[derive(Debug)]
+struct Caller {
+    id: CallId,
+    /// The signal that the caller has requested for the agent; `None` while it waits for the result.
+    signal: Option<AgentSignal>,
+}
+
+impl Caller {
+    fn is_waiting(&self) -> bool {
+        self.signal.is_none()
+    }
 }
 
 impl SharedCall {
     fn runs_as(&self, id: CallId) -> bool {
-        self.callers.first().is_some_and(|(first, _)| *first == id)
+        self.callers.first().is_some_and(|first| first.id == id)
+    }
+
+    fn has_caller(&self, id: CallId) -> bool {
+        self.callers.iter().any(|caller| caller.id == id)
     }
 }
 
@@ -40,62 +56,79 @@ impl SharedCalls {
 
     fn take(&mut self, command: FenceCommand) -> Option<FenceCommand> {
         match command {
-            FenceCommand::Call(id, node, action) => {
-                // An agent that a caller has given up on may be hung, so no new caller joins it.
-                let matches = |call: &&mut SharedCall| {
-                    call.action == action
-                        && call.node == node
-                        && call.callers.iter().all(|(_, signal)| signal.is_none())
-                };
-                if let Some(call) = self.0.iter_mut().find(matches) {
-                    call.callers.push((id, None));
-                    return None;
-                }
-                self.0.push(SharedCall { node: node.clone(), action, callers: vec![(id, None)] });
-                Some(FenceCommand::Call(id, node, action))
-            }
-            FenceCommand::Signal(id, how) => {
-                let call =
-                    self.0.iter_mut().find(|call| call.callers.iter().any(|(caller, _)| *caller == id))?;
-                for (_, signal) in call.callers.iter_mut().filter(|(caller, _)| *caller == id) {
-                    *signal = Some(how);
-                }
-                let is_wanted = call.callers.iter().any(|(_, signal)| signal.is_none());
-                let is_forced = call.callers.iter().all(|(_, signal)| *signal == Some(AgentSignal::Kill));
-                let (first, _) = call.callers.first()?;
-                let how = if is_forced { AgentSignal::Kill } else { AgentSignal::Term };
-                (!is_wanted).then_some(FenceCommand::Signal(*first, how))
-            }
-            FenceCommand::TimedOut(id) => {
-                let Some(call) = self.0.iter_mut().find(|call| call.runs_as(id)) else {
-                    // A caller that joined later may have had less time left than the agent needs.
-                    return self.take(FenceCommand::Signal(id, AgentSignal::Term));
-                };
-                // The agent is hung for all callers. If any caller kept waiting, the agent would still run
-                // during the next attempt.
-                for (_, signal) in &mut call.callers {
-                    *signal = Some(AgentSignal::Kill);
-                }
-                Some(command)
+            FenceCommand::Call(id, node, action) => self.join_or_start(id, node, action),
+            FenceCommand::Signal(id, signal) => self.request_signal(id, signal),
+            FenceCommand::TimedOut(id) => self.time_out(id),
+        }
+    }
+
+    fn join_or_start(
+        &mut self,
+        id: CallId,
+        node: Arc<FenceNode>,
+        action: AgentAction,
+    ) -> Option<FenceCommand> {
+        let caller = Caller { id, signal: None };
+        for call in &mut self.0 {
+            // An agent that a caller has given up on may be hung, so no new caller joins it.
+            if call.action == action && call.node == node && call.callers.iter().all(Caller::is_waiting) {
+                call.callers.push(caller);
+                return None;
             }
         }
+
+        self.0.push(SharedCall { node: node.clone(), action, callers: vec![caller] });
+        Some(FenceCommand::Call(id, node, action))
+    }
+
+    fn request_signal(&mut self, id: CallId, signal: AgentSignal) -> Option<FenceCommand> {
+        let call = self.0.iter_mut().find(|call| call.has_caller(id))?;
+        for caller in &mut call.callers {
+            if caller.id == id {
+                caller.signal = Some(signal);
+            }
+        }
+        if call.callers.iter().any(Caller::is_waiting) {
+            return None;
+        }
+
+        let is_forced = call.callers.iter().all(|caller| caller.signal == Some(AgentSignal::Kill));
+        let agreed = if is_forced { AgentSignal::Kill } else { AgentSignal::Term };
+        Some(FenceCommand::Signal(call.callers.first()?.id, agreed))
+    }
+
+    fn time_out(&mut self, id: CallId) -> Option<FenceCommand> {
+        let Some(call) = self.0.iter_mut().find(|call| call.runs_as(id)) else {
+            // A caller that joined later may have had less time left than the agent needs.
+            return self.request_signal(id, AgentSignal::Term);
+        };
+
+        // The agent is hung for all callers. If any caller kept waiting, the agent would still run
+        // during the next attempt.
+        for caller in &mut call.callers {
+            caller.signal = Some(AgentSignal::Kill);
+        }
+        Some(FenceCommand::TimedOut(id))
     }
 
     /// Returns the result of an exited fence agent for each request that shared its process. An agent can
     /// exit with 0 after a signal, so a signalled agent is reported as killed.
     pub fn handle_exit(&mut self, id: CallId, outcome: Outcome) -> Vec<(CallId, Outcome)> {
-        let result =
-            |(caller, signal): (_, Option<AgentSignal>)| (caller, signal.map_or(outcome, |_| TERMINATED));
-        self.remove(id).into_iter().map(result).collect()
+        let mut results = Vec::new();
+        for caller in self.remove(id) {
+            let result = if caller.is_waiting() { outcome } else { TERMINATED };
+            results.push((caller.id, result));
+        }
+        results
     }
 
     /// Forgets a fence agent that could not be started for lack of resources. Returns the IDs of the requests
     /// that shared its process.
     pub fn postponed(&mut self, id: CallId) -> Vec<CallId> {
-        self.remove(id).into_iter().map(|(caller, _)| caller).collect()
+        self.remove(id).into_iter().map(|caller| caller.id).collect()
     }
 
-    fn remove(&mut self, id: CallId) -> Vec<(CallId, Option<AgentSignal>)> {
+    fn remove(&mut self, id: CallId) -> Vec<Caller> {
         let index = self.0.iter().position(|call| call.runs_as(id));
         index.map(|index| self.0.swap_remove(index).callers).unwrap_or_default()
     }

@@ -42,19 +42,33 @@ pub enum Error {
 
 pub(super) type Result<T> = std::result::Result<T, Error>;
 
+/// Returns etcd's error message, followed by an explanation if its kind has one.
+fn explain(message: &str, kind: Option<Kind>) -> String {
+    let message = sanitize(message, MAX_MESSAGE_LENGTH);
+    match kind.and_then(Kind::explanation) {
+        Some(explanation) => format!("{message}: {explanation}"),
+        None => message,
+    }
+}
+
+/// Describes a response without an error message. Some errors are plain text, whose first line is included.
+fn describe_status(status: u16, body: &Value) -> String {
+    let text = body.as_str().unwrap_or_default();
+    let line = text.lines().next().unwrap_or_default().trim();
+    if line.is_empty() {
+        format!("HTTP status {status}")
+    } else {
+        format!("HTTP status {status}: {}", sanitize(line, MAX_MESSAGE_LENGTH))
+    }
+}
+
 impl Error {
     pub(super) fn from_response(status: u16, body: &Value) -> Self {
         let kind = kind(body);
-        let message = message(body).map(|text| sanitize(text, MAX_MESSAGE_LENGTH));
-        let detail = if message.is_some() {
-            kind.and_then(Kind::explanation).map(str::to_owned)
-        } else {
-            // Some errors are plain text.
-            let line = body.as_str().and_then(|text| text.lines().next()).map(str::trim);
-            line.filter(|line| !line.is_empty()).map(|line| sanitize(line, MAX_MESSAGE_LENGTH))
+        let text = match message(body) {
+            Some(message) => explain(message, kind),
+            None => describe_status(status, body),
         };
-        let message = message.unwrap_or_else(|| format!("HTTP status {status}"));
-        let text = detail.map_or_else(|| message.clone(), |detail| format!("{message}: {detail}"));
         Self::Response { kind, text }
     }
 
