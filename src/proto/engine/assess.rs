@@ -65,10 +65,12 @@ pub(super) fn assess(
     if let Some(own) = &settings.own_interface {
         assessment.upper_interface(settings, &own.name, host.interfaces.by_name(&own.name));
     }
-    for name in settings.vrf.iter().chain(tracked_devices(settings)) {
-        assessment.require_interface(name, host);
+    if let Some(vrf) = &settings.vrf {
+        assessment.require_interface(vrf, host);
     }
+    assessment.tracked_devices(settings, host);
     assessment.tracked_objects(settings, host);
+
     let source = source(settings, own.and_then(|(_, link)| link), host).or(host.kept_source);
     if source.is_none() {
         assessment.faults.push(Fault::NoSource);
@@ -82,6 +84,7 @@ pub(super) fn assess(
     if has_socket_failed {
         assessment.faults.push(Fault::SocketFailed);
     }
+
     InstanceConditions {
         path: source.and_then(|source| path(settings, source, host.interfaces)),
         priority: assessment.priority(settings.priority),
@@ -122,20 +125,6 @@ fn release_path(settings: &VrrpInstance, host: &HostView<'_>) -> Option<ReleaseP
     let named = named.into_iter().flatten().filter_map(|name| host.interfaces.by_name(name));
     let open = before.into_iter().chain(named).find(|link| link.up)?;
     Some(ReleasePath { interface: Some(open.index) })
-}
-
-/// Returns the `dev` interfaces of addresses, routes and rules without `no_track`. The interfaces of next
-/// hops are not tracked, because the route continues over the other hops.
-fn tracked_devices(settings: &VrrpInstance) -> impl Iterator<Item = &IfName> {
-    let addresses = settings.all_addresses().filter(|address| !address.no_track);
-    let routes = settings.routes.iter().filter(|route| !route.no_track);
-    let rules = settings.rules.iter().filter(|rule| !rule.no_track);
-    let devices = addresses.filter_map(|address| settings.device_of(address));
-    let devices = devices.chain(routes.filter_map(|route| route.dev.as_ref()));
-    let devices = devices.chain(rules.flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing)));
-    let own = settings.own_interface.as_ref().map(|own| &own.name);
-    let is_own = move |dev: &&IfName| settings.interface.as_ref() == Some(dev) || own == Some(dev);
-    devices.filter(move |dev| !is_own(dev))
 }
 
 /// Returns the effect of a tracked object on an instance. A positive weight applies while the object is
@@ -199,16 +188,59 @@ impl Assessment {
         }
     }
 
+    /// Requires the `dev` interfaces of addresses, routes and rules without `no_track`. The interfaces of next
+    /// hops are not tracked, because the route continues over the other hops.
+    fn tracked_devices(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
+        for address in settings.all_addresses() {
+            if !address.no_track {
+                self.require_device(settings, settings.device_of(address), host);
+            }
+        }
+        for route in &settings.routes {
+            if !route.no_track {
+                self.require_device(settings, route.dev.as_ref(), host);
+            }
+        }
+        for rule in &settings.rules {
+            if !rule.no_track {
+                self.require_device(settings, rule.incoming.as_ref(), host);
+                self.require_device(settings, rule.outgoing.as_ref(), host);
+            }
+        }
+    }
+
+    /// Requires `device`, unless it is the instance's own interface, VMAC or ipvlan, which are assessed separately.
+    fn require_device(&mut self, settings: &VrrpInstance, device: Option<&IfName>, host: &HostView<'_>) {
+        let Some(name) = device else { return };
+        let is_own = settings.interface.as_ref() == Some(name)
+            || settings.own_interface.as_ref().is_some_and(|own| own.name == *name);
+        if !is_own {
+            self.require_interface(name, host);
+        }
+    }
+
     fn tracked_objects(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
+        self.tracked_interfaces(settings, host);
+        self.tracked_scripts(host);
+        self.tracked_files(host);
+        self.tracked_processes(host);
+        self.tracked_sessions(settings, host);
+    }
+
+    fn tracked_interfaces(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
         for tracked in &settings.track_interfaces {
             let up = host.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
-            let (effect, name) = (self.effect(up, tracked.weight, tracked.reverse), &tracked.name);
+            let effect = self.effect(up, tracked.weight, tracked.reverse);
+            let name = &tracked.name;
             self.apply(
                 effect,
                 || Fault::InterfaceDown(name.clone()),
                 || Tracked::Interface(name.to_string()),
             );
         }
+    }
+
+    fn tracked_scripts(&mut self, host: &HostView<'_>) {
         for script in &host.tracks.scripts {
             let state = host.tracking.script_state(script.key, script.weight);
             self.waiting |= state == ScriptState::Unknown && script.weight.is_fault();
@@ -223,18 +255,29 @@ impl Assessment {
                 || Tracked::Script(script.name.clone()),
             );
         }
+    }
+
+    fn tracked_files(&mut self, host: &HostView<'_>) {
         for file in &host.tracks.files {
             let effect = effect_of_file(host.tracking.file_value(&file.key), file.weight, file.reverse);
             self.apply(effect, || Fault::File(file.name.clone()), || Tracked::File(file.name.clone()));
         }
+    }
+
+    fn tracked_processes(&mut self, host: &HostView<'_>) {
         for process in &host.tracks.processes {
             let is_met = host.tracking.quorums()[process.key].is_met();
-            let (effect, name) = (self.effect(is_met, process.weight, process.reverse), &process.name);
+            let effect = self.effect(is_met, process.weight, process.reverse);
+            let name = &process.name;
             self.apply(effect, || Fault::Process(name.clone()), || Tracked::Process(name.clone()));
         }
+    }
+
+    fn tracked_sessions(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
         for session in &settings.track_bfds {
             let up = host.tracking.is_session_up(&session.name);
-            let (effect, name) = (self.effect(up, session.weight, session.reverse), &session.name);
+            let effect = self.effect(up, session.weight, session.reverse);
+            let name = &session.name;
             self.apply(effect, || Fault::Bfd { name: name.clone(), up }, || Tracked::Bfd(name.clone()));
         }
     }
@@ -314,33 +357,48 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
         None => None,
     };
     let HeldResources { addresses, routing } = resources(settings, interfaces);
-    let announcements = |include_untracked: bool| -> Arc<[Announcement]> {
-        on_links(settings, interfaces)
-            .filter(|(address, _)| include_untracked || !address.no_track)
-            .filter_map(|(address, link)| announcement(link, address.prefix.address()))
-            .collect()
-    };
-    let all = announcements(true);
+
+    let all = announcements(on_links(settings, interfaces));
     let has_untracked = settings.all_addresses().any(|address| address.no_track);
-    // A configured source address may be on another interface, or not on this host at all.
-    let has_source = |link: &&Link| {
-        settings.source.is_none()
-            || interfaces.has_address(link.index, source)
-            || interfaces.holding(source).is_some()
+    let monitored = if has_untracked {
+        announcements(on_links(settings, interfaces).filter(|(address, _)| !address.no_track))
+    } else {
+        all.clone()
     };
-    let is_unicast = matches!(settings.transport, Transport::Unicast(_));
+
     Some(Path {
         interface: own.map(|link| link.index),
         source,
         addresses,
         routing,
-        monitored: if has_untracked { announcements(false) } else { all.clone() },
+        monitored,
         announcements: all,
         extra_announcements: extra_announcements(settings, interfaces),
-        own_announcement: own
-            .filter(|link| is_unicast && has_source(link))
-            .and_then(|link| announcement(link, source)),
+        own_announcement: source_announcement(settings, source, own, interfaces),
     })
+}
+
+fn announcements<'a>(vips: impl Iterator<Item = (&'a VirtualAddress, &'a Link)>) -> Arc<[Announcement]> {
+    vips.filter_map(|(address, link)| announcement(link, address.prefix.address())).collect()
+}
+
+/// Returns the announcement of a unicast instance's source address on its advert interface `link`.
+fn source_announcement(
+    settings: &VrrpInstance,
+    source: IpAddr,
+    link: Option<&Link>,
+    interfaces: &Interfaces,
+) -> Option<Announcement> {
+    let link = link?;
+    if !matches!(settings.transport, Transport::Unicast(_)) {
+        return None;
+    }
+
+    // A configured source address may be on another interface, or not on this host at all.
+    let has_source = settings.source.is_none()
+        || interfaces.has_address(link.index, source)
+        || interfaces.holding(source).is_some();
+    if has_source { announcement(link, source) } else { None }
 }
 
 /// Returns the `garp_extra_if` announcements: the first VIP on each VMAC that carries no adverts. With `all`,
@@ -361,5 +419,8 @@ fn extra_announcements(settings: &VrrpInstance, interfaces: &Interfaces) -> Arc<
 
 /// Returns the announcement of `address` on `link`; `None` if the link has no ARP or no Ethernet address.
 fn announcement(link: &Link, address: IpAddr) -> Option<Announcement> {
-    Some(Announcement { interface: link.index, mac: link.mac.filter(|_| !link.noarp)?, address })
+    if link.noarp {
+        return None;
+    }
+    Some(Announcement { interface: link.index, mac: link.mac?, address })
 }

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tracing::info;
-use vrrpd_model::config::{Model, NotifyScripts};
+use vrrpd_model::config::{Model, NotifyScripts, SyncGroup};
 
 use super::action::Action;
 use super::instances::Instances;
@@ -71,39 +71,43 @@ impl SyncGroups {
     ///
     /// [`Self::record_health`] must follow for every member.
     pub(super) fn configure(&mut self, model: &Model, instances: &mut Instances) {
-        let names = model.instances.iter().map(|instance| instance.name.as_str());
-        let slots: HashMap<&str, Slot> = names.zip(instances.slots()).collect();
-        let mut before: HashMap<Arc<str>, Group> =
-            self.groups.drain(..).map(|group| (group.name.clone(), group)).collect();
-        self.members =
-            vec![Member::default(); if model.sync_groups.is_empty() { 0 } else { instances.len() }];
+        let mut before = HashMap::new();
+        for group in self.groups.drain(..) {
+            before.insert(group.name.clone(), group);
+        }
         let same_name: Vec<_> =
             model.sync_groups.iter().map(|group| before.remove(group.name.as_str())).collect();
-        let mut former_group = HashMap::new();
+
+        // The remaining groups have been renamed or removed.
+        let mut former_names = HashMap::new();
         for group in before.values() {
             instances.release_id(&group.name, group.id);
-            former_group.extend(group.member_ids.iter().map(|id| (*id, &*group.name)));
-        }
-        for (settings, previous) in model.sync_groups.iter().zip(same_name) {
-            let members: Vec<Slot> =
-                settings.members.iter().filter_map(|name| slots.get(name.as_str()).copied()).collect();
-            for slot in &members {
-                self.members[*slot].group = Some(self.groups.len());
+            for id in &group.member_ids {
+                former_names.insert(*id, &*group.name);
             }
-            let member_ids: Vec<_> = members.iter().map(|slot| instances.id(*slot)).collect();
-            let former_name =
-                member_ids.iter().find_map(|id| former_group.get(id).copied()).unwrap_or(&settings.name);
-            self.groups.push(Group {
-                id: previous.as_ref().map_or_else(|| instances.new_id(former_name), |group| group.id),
-                name: settings.name.as_str().into(),
-                members,
-                member_ids,
-                scripts: settings.notify.clone(),
-                notified: previous.and_then(|group| group.notified),
-                has_stopped: false,
-                health: Health::default(),
-            });
         }
+
+        let names = model.instances.iter().map(|instance| instance.name.as_str());
+        let slots: HashMap<&str, Slot> = names.zip(instances.slots()).collect();
+        for (settings, previous) in model.sync_groups.iter().zip(same_name) {
+            let members = member_slots(settings, &slots);
+            let group = Group::new(settings, members, previous, &former_names, instances);
+            self.groups.push(group);
+        }
+
+        self.record_membership(instances);
+    }
+
+    /// Records the group of each instance, and resets the health of all members.
+    fn record_membership(&mut self, instances: &mut Instances) {
+        let count = if self.groups.is_empty() { 0 } else { instances.len() };
+        self.members = vec![Member::default(); count];
+        for (index, group) in self.groups.iter().enumerate() {
+            for &slot in &group.members {
+                self.members[slot].group = Some(index);
+            }
+        }
+
         for (slot, instance) in Slot::enumerate(instances.iter_mut()) {
             instance.election_mut().set_grouped(self.is_member(slot));
         }
@@ -238,7 +242,41 @@ impl SyncGroups {
     }
 }
 
+fn member_slots(settings: &SyncGroup, slots: &HashMap<&str, Slot>) -> Vec<Slot> {
+    settings.members.iter().filter_map(|name| slots.get(name.as_str()).copied()).collect()
+}
+
 impl Group {
+    /// `previous` is the group that had this name before a reload. `former_names` maps the members of renamed and
+    /// removed groups to the names of those groups.
+    fn new(
+        settings: &SyncGroup,
+        members: Vec<Slot>,
+        previous: Option<Group>,
+        former_names: &HashMap<InstanceId, &str>,
+        instances: &mut Instances,
+    ) -> Self {
+        let member_ids: Vec<_> = members.iter().map(|slot| instances.id(*slot)).collect();
+        let id = match &previous {
+            Some(group) => group.id,
+            None => {
+                let former_name = member_ids.iter().find_map(|id| former_names.get(id).copied());
+                instances.new_id(former_name.unwrap_or(&settings.name))
+            }
+        };
+
+        Self {
+            id,
+            name: settings.name.as_str().into(),
+            members,
+            member_ids,
+            scripts: settings.notify.clone(),
+            notified: previous.and_then(|group| group.notified),
+            has_stopped: false,
+            health: Health::default(),
+        }
+    }
+
     fn notify_change(&mut self, instances: &Instances) -> Option<Action> {
         let state = self.common_state(instances).filter(|state| *state != State::Init)?;
         let before = self.notified.replace(state);

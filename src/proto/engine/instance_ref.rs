@@ -27,6 +27,14 @@ enum Property {
     Vip,
 }
 
+/// The properties of an instance that one criterion compares. The others are `None`.
+#[derive(PartialEq, Eq, Hash)]
+struct Values<'a> {
+    key: Option<&'a InstanceKey>,
+    name: Option<&'a str>,
+    vip: Option<&'a IpAddr>,
+}
+
 /// What two instances must share to match, best first. Two properties outweigh one, so that an edit may swap names or
 /// VRIDs.
 const CRITERIA: [&[Property]; 6] = {
@@ -60,19 +68,20 @@ impl InstanceRef {
     /// For each of the `old` instances, returns the index of the one in `new` that it has become. No index is returned
     /// twice.
     pub fn successors<'a>(old: impl IntoIterator<Item = &'a Self>, new: &[Self]) -> Vec<Option<usize>> {
-        let mut old: Vec<_> = old.into_iter().map(|instance| (instance, None)).collect();
+        let old: Vec<&Self> = old.into_iter().collect();
+        let mut successors = vec![None; old.len()];
         let mut is_taken = vec![false; new.len()];
+
         for criterion in CRITERIA {
-            if old.iter().all(|(_, successor)| successor.is_some()) {
+            if successors.iter().all(Option::is_some) {
                 break;
             }
-            let mut candidates: FxHashMap<_, Vec<usize>> = FxHashMap::default();
-            for (index, instance) in new.iter().enumerate().filter(|(index, _)| !is_taken[*index]) {
-                for value in instance.values(criterion) {
-                    candidates.entry(value).or_default().push(index);
+
+            let candidates = Self::candidates(new, &is_taken, criterion);
+            for (instance, successor) in old.iter().zip(&mut successors) {
+                if successor.is_some() {
+                    continue;
                 }
-            }
-            for (instance, successor) in old.iter_mut().filter(|(_, successor)| successor.is_none()) {
                 let matches = instance.values(criterion).filter_map(|value| candidates.get(&value));
                 *successor = matches.flatten().copied().find(|index| !is_taken[*index]);
                 if let Some(index) = *successor {
@@ -80,18 +89,37 @@ impl InstanceRef {
                 }
             }
         }
-        old.into_iter().map(|(_, successor)| successor).collect()
+        successors
+    }
+
+    /// Groups the indexes of the `new` instances that are not taken by their values for `criterion`.
+    fn candidates<'a>(
+        new: &'a [Self],
+        is_taken: &[bool],
+        criterion: &[Property],
+    ) -> FxHashMap<Values<'a>, Vec<usize>> {
+        let mut candidates: FxHashMap<_, Vec<usize>> = FxHashMap::default();
+        for (index, instance) in new.iter().enumerate() {
+            if is_taken[index] {
+                continue;
+            }
+            for value in instance.values(criterion) {
+                candidates.entry(value).or_default().push(index);
+            }
+        }
+        candidates
     }
 
     /// Returns the properties in `criterion`: once for each VIP if it includes those, and otherwise once.
-    fn values(
-        &self,
-        criterion: &[Property],
-    ) -> impl Iterator<Item = (Option<&InstanceKey>, Option<&str>, Option<&IpAddr>)> {
-        let key = criterion.contains(&Property::Key).then_some(&self.key);
-        let name = self.name().filter(|_| criterion.contains(&Property::Name));
+    fn values(&self, criterion: &[Property]) -> impl Iterator<Item = Values<'_>> {
+        let key = if criterion.contains(&Property::Key) { Some(&self.key) } else { None };
+        let name = if criterion.contains(&Property::Name) { self.name() } else { None };
         let has_vip = criterion.contains(&Property::Vip);
-        let vips = self.vips.iter().take_while(move |_| has_vip).map(Some);
-        vips.chain((!has_vip).then_some(None)).map(move |vip| (key, name, vip))
+
+        let count = if has_vip { self.vips.len() } else { 1 };
+        (0..count).map(move |index| {
+            let vip = if has_vip { self.vips.get(index) } else { None };
+            Values { key, name, vip }
+        })
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use tracing::{debug, warn};
-use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpScript};
+use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpInstance, VrrpScript};
 use vrrpd_model::units::{Instant, Weight};
 
 use super::action::{Action, ScriptId};
@@ -80,16 +80,18 @@ impl Tracking {
     pub(super) fn configure(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
         self.replace_checks(now, &model.scripts, out);
         self.replace_omitted_checks(now, &model.omitted_scripts);
-        let ignored = model.scripts.iter().filter(|script| script.unproven).map(|script| &script.name);
-        self.ignored_until_restart =
-            ignored.filter(|name| model.formerly_ignored_checks.contains(*name)).cloned().collect();
+        self.ignored_until_restart = ignored_until_restart(model);
         self.replace_quorums(now, &model.track_processes);
         self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
+
         self.tracks = resolve_tracks(model);
         self.trackers = Trackers::new(model, &self.tracks);
-        for (script, _) in model.scripts.iter().zip(&self.trackers.by_check).filter(|(_, by)| by.is_empty()) {
-            warn!("Warning - script {} is not used", script.name);
+        for (script, trackers) in model.scripts.iter().zip(&self.trackers.by_check) {
+            if trackers.is_empty() {
+                warn!("Warning - script {} is not used", script.name);
+            }
         }
+
         self.check_queue.reset(self.checks.len());
         for index in 0..self.checks.len() {
             self.reschedule_check(index);
@@ -464,33 +466,67 @@ impl Trackers {
     }
 }
 
+/// Returns the names of the track scripts that are ignored until their first success only because of an upgrade.
+fn ignored_until_restart(model: &Model) -> Vec<String> {
+    let mut names = Vec::new();
+    for script in &model.scripts {
+        if script.unproven && model.formerly_ignored_checks.contains(&script.name) {
+            names.push(script.name.clone());
+        }
+    }
+    names
+}
+
 /// Resolves the names of the objects that each instance tracks. If several scripts share a name, the first is
 /// used.
 fn resolve_tracks(model: &Model) -> Vec<Tracks> {
-    let scripts = model.scripts.iter().map(|script| script.name.as_str());
-    let scripts: HashMap<&str, usize> =
-        scripts.enumerate().rev().map(|(index, name)| (name, index)).collect();
-    let files =
-        model.track_files.iter().map(|file| (file.name.as_str(), file.path.as_str().into())).collect();
-    let processes = model.track_processes.iter().map(|process| process.name.as_str()).zip(0..).collect();
-    let tracks = model.instances.iter().map(|settings| Tracks {
-        scripts: resolve(&scripts, settings.track_scripts.iter().map(|t| (&t.name, t.weight, t.reverse))),
-        files: resolve(&files, settings.track_files.iter().map(|t| (&t.name, t.weight, t.reverse))),
-        processes: resolve(
-            &processes,
-            settings.track_processes.iter().map(|t| (&t.name, t.weight, t.reverse)),
-        ),
-    });
-    tracks.collect()
+    let keys = TrackKeys::new(model);
+    model.instances.iter().map(|settings| keys.resolve(settings)).collect()
 }
 
-/// Resolves the names in an instance's list of tracked objects through `keys`. Unknown names are skipped.
-fn resolve<'a, T: Clone>(
-    keys: &HashMap<&str, T>,
-    entries: impl Iterator<Item = (&'a String, Weight, bool)>,
-) -> Box<[Track<T>]> {
-    let track = |(name, weight, reverse): (&String, _, _)| {
-        Some(Track { key: keys.get(name.as_str())?.clone(), name: name.clone(), weight, reverse })
-    };
-    entries.filter_map(track).collect()
+/// The [`Track::key`] of each script, file and process, by name.
+#[derive(Default)]
+struct TrackKeys<'a> {
+    scripts: HashMap<&'a str, usize>,
+    files: HashMap<&'a str, Arc<str>>,
+    processes: HashMap<&'a str, usize>,
+}
+
+impl<'a> TrackKeys<'a> {
+    fn new(model: &'a Model) -> Self {
+        let mut keys = Self::default();
+        for (index, script) in model.scripts.iter().enumerate() {
+            keys.scripts.entry(&script.name).or_insert(index);
+        }
+        for file in &model.track_files {
+            keys.files.insert(&file.name, file.path.as_str().into());
+        }
+        for (index, process) in model.track_processes.iter().enumerate() {
+            keys.processes.insert(&process.name, index);
+        }
+        keys
+    }
+
+    /// Resolves the names of the objects that an instance tracks. Unknown names are skipped.
+    fn resolve(&self, settings: &VrrpInstance) -> Tracks {
+        let scripts = settings
+            .track_scripts
+            .iter()
+            .filter_map(|script| track(&self.scripts, &script.name, script.weight, script.reverse));
+        let files = settings
+            .track_files
+            .iter()
+            .filter_map(|file| track(&self.files, &file.name, file.weight, file.reverse));
+        let processes = settings
+            .track_processes
+            .iter()
+            .filter_map(|process| track(&self.processes, &process.name, process.weight, process.reverse));
+
+        Tracks { scripts: scripts.collect(), files: files.collect(), processes: processes.collect() }
+    }
+}
+
+fn track<T: Clone>(keys: &HashMap<&str, T>, name: &str, weight: Weight, reverse: bool) -> Option<Track<T>> {
+    let key = keys.get(name)?.clone();
+    Some(Track { name: name.to_owned(), key, weight, reverse })
 }

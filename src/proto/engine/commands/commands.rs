@@ -154,27 +154,12 @@ impl Commands {
         view: CommandView<'_>,
     ) -> Result<Vec<Target>, OperatorReply> {
         let slots = named_slots(&command.names, view)?;
-        let instance_name = |slot: Slot| Arc::from(view.model.instances[slot].name.as_str());
         if command.action == OperatorAction::Announce {
-            let target = |slot| Target { name: instance_name(slot), slots: vec![slot] };
+            let target = |slot| Target { name: instance_name(slot, view), slots: vec![slot] };
             return Ok(slots.into_iter().map(target).collect());
         }
-        let mut targets = Vec::new();
-        let mut seen = HashSet::new();
-        for slot in slots {
-            if seen.contains(&slot) {
-                continue;
-            }
-            let slots = view.groups.unit(slot);
-            // The only member of a sync group is reported under its own name.
-            let name =
-                view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
-            if slots.iter().any(|slot| self.is_busy(view.instances.id(*slot), command)) {
-                return Err(OperatorReply::Busy(name));
-            }
-            seen.extend(slots.iter().copied());
-            targets.push(Target { name, slots });
-        }
+
+        let targets = self.unit_targets(slots, command, view)?;
         let is_on_hold = |target: &Target| Unit::new(view, &target.slots).admin_state() == AdminState::Hold;
         if command.action == OperatorAction::Return
             && command.names.is_empty()
@@ -182,6 +167,36 @@ impl Commands {
         {
             let is_master = view.instances.iter().any(|instance| instance.is_master());
             return Err(OperatorReply::Ended(vec![("".into(), TargetOutcome::NothingToUndo { is_master })]));
+        }
+        Ok(targets)
+    }
+
+    /// Returns one target for each sync group or ungrouped instance among `slots`, or a reply if any of them is busy.
+    fn unit_targets(
+        &self,
+        slots: Vec<Slot>,
+        command: &OperatorCommand,
+        view: CommandView<'_>,
+    ) -> Result<Vec<Target>, OperatorReply> {
+        let mut targets = Vec::new();
+        let mut seen = HashSet::new();
+        for slot in slots {
+            if seen.contains(&slot) {
+                continue;
+            }
+
+            let slots = view.groups.unit(slot);
+            // The only member of a sync group is reported under its own name.
+            let name = match view.groups.name(slot) {
+                Some(group) if slots.len() > 1 => group,
+                _ => instance_name(slot, view),
+            };
+            if slots.iter().any(|slot| self.is_busy(view.instances.id(*slot), command)) {
+                return Err(OperatorReply::Busy(name));
+            }
+
+            seen.extend(slots.iter().copied());
+            targets.push(Target { name, slots });
         }
         Ok(targets)
     }
@@ -382,6 +397,10 @@ fn renewed_maintenance(command: &OperatorCommand, unit: Unit<'_>) -> AdminOverri
         maintenance.info = Arc::new(CommandInfo { at: earlier.at, by, reason, ..*command.info });
     }
     maintenance
+}
+
+fn instance_name(slot: Slot, view: CommandView<'_>) -> Arc<str> {
+    view.model.instances[slot].name.as_str().into()
 }
 
 /// Returns the sorted slots of the named instances and sync group members, or of all instances if there are

@@ -217,7 +217,7 @@ impl Waiting {
         if takeover.permits_vips() && affected.all(|(_, condition)| condition == Condition::Running) {
             return Some(ServiceOutcome::Restarted(self.affected.clone()));
         }
-        takeover.statuses().find_map(|service| blocks_restart(service, |name| self.affects(name)))
+        takeover.statuses().find_map(|service| blocks_restart(service, &self.affected))
     }
 
     fn cleanup_outcome(&self, takeover: &Takeover) -> Option<ServiceOutcome> {
@@ -241,8 +241,30 @@ fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<Stri
     if !takeover.is_active() {
         return Err(ServiceOutcome::NotActive);
     }
+
+    let affected = affected_by_restart(takeover, name);
+    // The next probe of a service that failed to stop may find it running, which would be mistaken for a
+    // restart.
+    if let Some(service) = affected.iter().find(|service| service.state == ServiceState::StopFailed) {
+        return Err(ServiceOutcome::BlockedByFailedStop(service.name.clone()));
+    }
+
+    let affected: Vec<String> = affected.into_iter().map(|service| service.name).collect();
+    for service in takeover.statuses() {
+        if let Some(outcome) = blocks_restart(service, &affected) {
+            return Err(outcome);
+        }
+    }
+
+    takeover.restart(now, name).map_err(rejected)?;
+    Ok(affected)
+}
+
+/// Returns the service `name` and the dependents that are restarted with it.
+fn affected_by_restart(takeover: &Takeover, name: &str) -> Vec<ServiceStatus> {
     let mut affected: Vec<ServiceStatus> =
         takeover.statuses().skip_while(|service| service.name != name).collect();
+
     // A service that is being retried in place does not stop its dependents, and is not restarted with other
     // services.
     let is_retrying = |service: &ServiceStatus| service.state == ServiceState::Retrying;
@@ -251,25 +273,14 @@ fn restart(now: Instant, takeover: &mut Takeover, name: &str) -> Result<Vec<Stri
     } else {
         affected.retain(|service| !is_retrying(service));
     }
-    // The next probe of a service that failed to stop may find it running, which would be mistaken for a
-    // restart.
-    if let Some(service) = affected.iter().find(|service| service.state == ServiceState::StopFailed) {
-        return Err(ServiceOutcome::BlockedByFailedStop(service.name.clone()));
-    }
-    let affected: Vec<String> = affected.into_iter().map(|service| service.name).collect();
-    let affects = |name: &str| affected.iter().any(|other| other == name);
-    if let Some(outcome) = takeover.statuses().find_map(|service| blocks_restart(service, affects)) {
-        return Err(outcome);
-    }
-    takeover.restart(now, name).map_err(rejected)?;
-    Ok(affected)
+    affected
 }
 
 /// Returns why a restart is rejected, if `service` is unmanaged and the restart would have to stop or start
 /// it.
-fn blocks_restart(service: ServiceStatus, is_affected: impl Fn(&str) -> bool) -> Option<ServiceOutcome> {
+fn blocks_restart(service: ServiceStatus, affected: &[String]) -> Option<ServiceOutcome> {
     let is_needed = !matches!(service.state, ServiceState::Running | ServiceState::Retrying);
-    let blocks = !service.is_managed && (is_needed || is_affected(&service.name));
+    let blocks = !service.is_managed && (is_needed || affected.contains(&service.name));
     blocks.then_some(ServiceOutcome::BlockedByUnmanaged(service.name))
 }
 

@@ -13,21 +13,34 @@ pub(super) fn degraded_priorities(settings: &VrrpInstance) -> DegradedPriorities
     if settings.priority.is_owner() {
         return DegradedPriorities::default();
     }
-    let files = settings.track_files.iter().map(|file| (file.weight, file.reverse));
-    let weights = files
-        .filter(|(weight, reverse)| effect_of_file(1, *weight, *reverse) != Effect::Fault)
-        .chain(settings.track_scripts.iter().map(|script| (script.weight, script.reverse)))
-        .chain(settings.track_interfaces.iter().map(|interface| (interface.weight, interface.reverse)))
-        .chain(settings.track_processes.iter().map(|process| (process.weight, process.reverse)))
-        .chain(settings.track_bfds.iter().map(|session| (session.weight, session.reverse)))
-        .map(|(weight, reverse)| signed(weight, reverse));
-    let (mut floor, mut sum) = (i64::from(settings.priority.get()), 0);
-    for weight in weights {
+
+    let mut floor = i64::from(settings.priority.get());
+    let mut sum = 0;
+    for weight in check_weights(settings) {
         // A failed check subtracts a negative weight, and merely does not add a positive one.
         floor += weight.min(0);
         sum += weight.abs();
     }
     DegradedPriorities::new(settings.priority, Priority::clamped(floor), u8::try_from(sum).unwrap_or(u8::MAX))
+}
+
+fn check_weights(settings: &VrrpInstance) -> Vec<i64> {
+    let mut weights = Vec::new();
+    for file in &settings.track_files {
+        if effect_of_file(1, file.weight, file.reverse) != Effect::Fault {
+            weights.push(signed(file.weight, file.reverse));
+        }
+    }
+    for script in &settings.track_scripts {
+        weights.push(signed(script.weight, script.reverse));
+    }
+    for interface in &settings.track_interfaces {
+        weights.push(signed(interface.weight, interface.reverse));
+    }
+    for tracked in settings.track_processes.iter().chain(&settings.track_bfds) {
+        weights.push(signed(tracked.weight, tracked.reverse));
+    }
+    weights
 }
 
 fn signed(weight: Weight, reverse: bool) -> i64 {
