@@ -7,7 +7,6 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::ops::Range;
 use std::sync::Arc;
 
 use vrrpd_model::config::OwnInterface;
@@ -18,11 +17,9 @@ use vrrpd_proto::vrrp::{
 };
 use vrrpd_sys::kernel::{FirewallTicket, OwnerId};
 
-use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Released, Slice, Work};
+use super::job::{Batches, FirstRound, Job, Released, Slice, Step, Work};
 use super::round_robin::RoundRobin;
 
-/// Number of addresses, routes or rules that are added or removed in one batch. Each takes about 0.1 ms.
-const CHANGES_PER_SLICE: usize = 16;
 /// Capacity, in jobs, to which the job queue shrinks when it becomes empty.
 const RETAINED_CAPACITY: usize = 64;
 
@@ -59,19 +56,20 @@ impl Backlog {
     /// returned, to be sent at once.
     pub(super) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
         self.shrink_if_empty();
+
         let work = match action {
             Action::Send(transmission) => return Some(transmission),
             Action::BlockPackets(addresses) => Work::Single(Slice::Block(id, addresses)),
             Action::UnblockPackets(addresses) => Work::Single(Slice::Unblock(id, addresses)),
-            Action::AddAddresses(addresses) => Work::Add(addresses, 0, None),
+            Action::AddAddresses(addresses) => Work::addition(addresses),
             Action::RemoveAddresses(addresses) => {
                 self.cancel_addresses(Some(id), &addresses);
-                Work::Remove(addresses, 0)
+                Work::Remove(Batches::new(addresses))
             }
-            Action::AddRouting(routing) => Work::AddRouting(routing, 0),
+            Action::AddRouting(routing) => Work::AddRouting(Batches::new(routing)),
             Action::RemoveRouting(routing) => {
                 self.cancel(Some(id), &Released::Routing(&routing));
-                Work::RemoveRouting(routing, 0)
+                Work::RemoveRouting(Batches::new(routing))
             }
             Action::Announce { addresses, repeat } => self.announce(id, addresses, repeat)?,
             Action::Probe(probe) => Work::Single(Slice::Probe(probe)),
@@ -82,6 +80,7 @@ impl Backlog {
             // These are reported to the supervisor and change nothing in the kernel.
             Action::SaveReplayState(..) | Action::Reject(_) => return None,
         };
+
         self.enqueue(Some(id), work);
         None
     }
@@ -102,7 +101,7 @@ impl Backlog {
     }
 
     fn enqueue(&mut self, owner: Option<InstanceId>, work: Work) {
-        if matches!(work, Work::Add(..) | Work::AddRouting(..) | Work::Announce { .. }) {
+        if matches!(work, Work::Add { .. } | Work::AddRouting(..) | Work::Announce { .. }) {
             self.adding.insert(owner);
         }
         self.last_sequence += 1;
@@ -116,9 +115,10 @@ impl Backlog {
             return;
         }
         self.cancel(owner, &Released::addresses(released));
+
         let Some(id) = owner else { return };
         let Some(suspended) = self.suspended.get(&id) else { return };
-        let adds = |job: &Job| job.owner == owner && matches!(job.work, Work::Add(..));
+        let adds = |job: &Job| job.owner == owner && matches!(job.work, Work::Add { .. });
         if !suspended.jobs.iter().chain(self.jobs()).any(adds) {
             // No addition is left that needs the rules, and a release must not wait: another router is
             // already MASTER.
@@ -130,6 +130,7 @@ impl Backlog {
         if !self.adding.contains(&owner) {
             return;
         }
+
         let mut is_needed = |job: &mut Job| job.owner != owner || released.cancel_in(&mut job.work);
         self.waiting.retain_mut(&mut is_needed);
         self.round_robin.deferred_mut().retain_mut(&mut is_needed);
@@ -141,13 +142,18 @@ impl Backlog {
     /// Schedules `rounds` rounds of gratuitous ARP or neighbour advertisements. If the last queued job adds this
     /// instance's addresses, it also sends the first round. Returns a job for the remaining rounds, if any.
     fn announce(&mut self, id: InstanceId, addresses: Arc<[Announcement]>, mut rounds: u32) -> Option<Work> {
-        if let Some(Job { owner, work: Work::Add(_, _, first_round @ None), .. }) = self.waiting.back_mut()
+        if let Some(Job { owner, work: Work::Add { first_round: first_round @ None, .. }, .. }) =
+            self.waiting.back_mut()
             && *owner == Some(id)
         {
-            *first_round = Some(FirstRound { announcements: addresses.clone(), sent: 0, matched: 0 });
+            *first_round = Some(FirstRound::new(addresses.clone()));
             rounds -= 1;
         }
-        (rounds > 0).then_some(Work::Announce { addresses, rounds, done: 0 })
+
+        if rounds == 0 {
+            return None;
+        }
+        Some(Work::Announce { addresses: Batches::new(addresses), rounds })
     }
 
     /// Queues the removal of a VMAC or ipvlan interface, which follows the removal of its addresses.
@@ -157,16 +163,16 @@ impl Backlog {
 
     /// Queues the addition of static addresses, routes and rules.
     pub(super) fn add_statics(&mut self, statics: HeldResources) {
-        self.enqueue(None, Work::Add(statics.addresses, 0, None));
-        self.enqueue(None, Work::AddRouting(statics.routing, 0));
+        self.enqueue(None, Work::addition(statics.addresses));
+        self.enqueue(None, Work::AddRouting(Batches::new(statics.routing)));
     }
 
     /// Queues the removal of static addresses, routes and rules.
     pub(super) fn remove_statics(&mut self, statics: HeldResources) {
         self.cancel(None, &Released::Routing(&statics.routing));
         self.cancel_addresses(None, &statics.addresses);
-        self.enqueue(None, Work::RemoveRouting(statics.routing, 0));
-        self.enqueue(None, Work::Remove(statics.addresses, 0));
+        self.enqueue(None, Work::RemoveRouting(Batches::new(statics.routing)));
+        self.enqueue(None, Work::Remove(Batches::new(statics.addresses)));
     }
 
     /// Queues the removal of unused firewall tables that a previous VRRP process left.
@@ -190,8 +196,8 @@ impl Backlog {
     /// Returns the routes and rules whose addition is queued for the instance `owner`, or the static ones for
     /// `None`.
     pub(super) fn pending_routing(&self, owner: Option<InstanceId>) -> impl Iterator<Item = &Routing> {
-        let pending = self.jobs().filter_map(move |job| match job {
-            Job { owner: id, work: Work::AddRouting(routing, _), .. } if *id == owner => Some(&**routing),
+        let pending = self.jobs().filter_map(move |job| match &job.work {
+            Work::AddRouting(routing) if job.owner == owner => Some(routing.items().iter()),
             _ => None,
         });
         pending.flatten()
@@ -251,50 +257,16 @@ impl Backlog {
         if self.is_blocked {
             return None;
         }
-        let Some(Job { owner: id, work, .. }) = self.waiting.front_mut() else {
+
+        let Some(job) = self.waiting.front_mut() else {
             self.shrink_if_empty();
             return None;
         };
-        let id = *id;
-        let (slice, finished) = match work {
-            Work::Add(addresses, done, first_round) => {
-                let due = first_round.as_mut().map(|first_round| {
-                    (first_round.announcements.clone(), first_round.next(addresses, *done))
-                });
-                let slice = match due.filter(|(_, range)| !range.is_empty()) {
-                    Some((announcements, range)) => Slice::Announce(announcements, range),
-                    None => {
-                        Slice::Add(id, addresses.clone(), advance(done, addresses.len(), CHANGES_PER_SLICE))
-                    }
-                };
-                (slice, *done >= addresses.len() && first_round.as_ref().is_none_or(FirstRound::is_complete))
-            }
-            Work::Remove(addresses, done) => {
-                let range = advance(done, addresses.len(), CHANGES_PER_SLICE);
-                (Slice::Remove(id, addresses.clone(), range), *done >= addresses.len())
-            }
-            Work::AddRouting(routing, done) => {
-                let range = advance(done, routing.len(), CHANGES_PER_SLICE);
-                (Slice::AddRouting(id, routing.clone(), range), *done >= routing.len())
-            }
-            Work::RemoveRouting(routing, done) => {
-                let range = advance(done, routing.len(), CHANGES_PER_SLICE);
-                let from_the_end = routing.len() - range.end..routing.len() - range.start;
-                (Slice::RemoveRouting(id, routing.clone(), from_the_end), *done >= routing.len())
-            }
-            Work::Announce { addresses, rounds, done } => {
-                let range = advance(done, addresses.len(), ANNOUNCEMENTS_PER_SLICE);
-                let round_over = *done >= addresses.len();
-                if round_over {
-                    *rounds = rounds.saturating_sub(1);
-                    *done = 0;
-                }
-                (Slice::Announce(addresses.clone(), range), round_over && *rounds == 0)
-            }
-            Work::Single(_) => return self.pop_single(),
-        };
-        let must_announce = matches!((&slice, &work), (Slice::Add(..), Work::Add(_, _, Some(_))));
-        if finished {
+        let Some(Step { slice, is_last }) = job.work.next_step(job.owner) else { return self.pop_single() };
+
+        let must_announce =
+            matches!(slice, Slice::Add(..)) && matches!(job.work, Work::Add { first_round: Some(_), .. });
+        if is_last {
             self.waiting.pop_front();
         } else if !must_announce {
             self.round_robin.end_turn(&mut self.waiting);
@@ -320,8 +292,8 @@ impl Backlog {
     /// Moves the first queued job to its instance's suspended jobs, if that instance waits for firewall rules. Returns
     /// whether the job was moved.
     fn park_suspended(&mut self) -> bool {
-        let first = self.waiting.front().and_then(|job| job.owner);
-        let Some(suspended) = first.and_then(|id| self.suspended.get_mut(&id)) else { return false };
+        let Some(Job { owner: Some(id), .. }) = self.waiting.front() else { return false };
+        let Some(suspended) = self.suspended.get_mut(id) else { return false };
         suspended.jobs.extend(self.waiting.pop_front());
         true
     }
@@ -331,24 +303,21 @@ impl Backlog {
     /// - An addition waits for removals, which may concern the same address or route.
     /// - A sync group's notification waits for other notifications, which may be those of its members.
     fn depends_on_suspended(&self, job: &Job) -> bool {
-        let any = |is: fn(&Work) -> bool| {
-            self.suspended.values().flat_map(|suspended| &suspended.jobs).any(|job| is(&job.work))
-        };
-        match (job.owner, &job.work) {
-            (None, Work::Single(Slice::SweepFirewall)) => false,
-            (None, _) => !self.suspended.is_empty(),
-            (Some(_), Work::Add(..)) => any(|work| matches!(work, Work::Remove(..))),
-            (Some(_), Work::AddRouting(..)) => any(|work| matches!(work, Work::RemoveRouting(..))),
-            (Some(_), work) => work.is_group_notice() && any(|work| work.notice().is_some()),
+        if job.owner.is_none() {
+            return !matches!(job.work, Work::Single(Slice::SweepFirewall)) && !self.suspended.is_empty();
+        }
+
+        let mut suspended = self.suspended_jobs();
+        match &job.work {
+            Work::Add { .. } => suspended.any(|other| matches!(other.work, Work::Remove(_))),
+            Work::AddRouting(_) => suspended.any(|other| matches!(other.work, Work::RemoveRouting(_))),
+            work => work.is_group_notice() && suspended.any(|other| other.work.notice().is_some()),
         }
     }
-}
 
-/// Returns the next chunk of at most `max` indexes from `done..len`, and advances `done` past it.
-fn advance(done: &mut usize, len: usize, max: usize) -> Range<usize> {
-    let from = *done;
-    *done = len.min(from + max);
-    from..*done
+    fn suspended_jobs(&self) -> impl Iterator<Item = &Job> {
+        self.suspended.values().flat_map(|suspended| &suspended.jobs)
+    }
 }
 
 #[cfg(test)]

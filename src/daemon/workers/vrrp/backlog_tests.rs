@@ -1,6 +1,7 @@
 //! Tests of the order in which the backlog runs jobs: in slices, round-robin, and after firewall rules.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::Range;
 
 use vrrpd_model::config::{Prefix, Rule, RuleAction, VirtualAddress};
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};

@@ -64,10 +64,10 @@ impl RoundRobin {
 
     fn defer(&mut self, waiting: &mut VecDeque<Job>) {
         let Some(job) = waiting.pop_front() else { return };
-        if let Work::Remove(addresses, _) = &job.work
+        if let Work::Remove(addresses) = &job.work
             && self.removal_jobs.insert(job.sequence)
         {
-            self.removed_addresses.extend(addresses.iter().map(InterfaceAddress::key));
+            self.removed_addresses.extend(addresses.items().iter().map(InterfaceAddress::key));
         }
         self.deferred.push(job);
     }
@@ -84,9 +84,9 @@ impl RoundRobin {
     fn depends_on_deferred(&self, job: &Job) -> bool {
         match (job.owner, &job.work) {
             (None, _) => true,
-            (Some(_), Work::Add(addresses, ..)) => {
+            (Some(_), Work::Add { addresses, .. }) => {
                 !self.removed_addresses.is_empty()
-                    && addresses.iter().any(|one| self.removed_addresses.contains(&one.key()))
+                    && addresses.items().iter().any(|address| self.removed_addresses.contains(&address.key()))
             }
             (Some(_), Work::AddRouting(..)) => {
                 self.deferred.iter().any(|job| matches!(job.work, Work::RemoveRouting(..)))
