@@ -123,9 +123,13 @@ impl Driver {
 
     /// Returns the events for the engine if the host was suspended or the system time was set.
     pub(super) fn clock_events(&mut self) -> impl Iterator<Item = Event<'static>> + use<> {
-        self.wall_clock.take_step().into_iter().flat_map(|ClockStep { unix_at_zero, slept }| {
-            slept.map(Event::Suspended).into_iter().chain([Event::Clock(unix_at_zero)])
-        })
+        let events = match self.wall_clock.take_step() {
+            Some(ClockStep { unix_at_zero, slept }) => {
+                [slept.map(Event::Suspended), Some(Event::Clock(unix_at_zero))]
+            }
+            None => [None, None],
+        };
+        events.into_iter().flatten()
     }
 
     /// Receives and sends adverts until the caller has something to do, at the latest until `until`. Cancel-safe.
@@ -138,30 +142,37 @@ impl Driver {
         let mut now = kernel::now();
         loop {
             let started = now;
-            let pause_check = self.engine.pause_check().filter(|at| *at > now);
-            let deadlines = [self.engine.deadline(), pause_check, self.sockets.deadline(), until];
-            let deadline =
-                Instant::earliest(&deadlines).unwrap_or(Instant::MAX).min(now + heartbeat::INTERVAL);
+            let deadline = self.next_wakeup(now, until);
             if let Some(pause) = burst.pause(now, deadline) {
                 std::thread::sleep(pause);
             }
             self.planned_wakeup = Some(deadline.max(started));
             self.wait(now, deadline).await.context("wait for adverts")?;
+
             now = kernel::now();
             self.end_wait(now);
             let mut turn = Turn::default();
             if self.wall_clock.has_stepped(now) || !self.resume_turn(&mut turn, states) {
                 return Ok(());
             }
+
             now = kernel::now();
             burst.record(started, turn.first_arrival);
             states.heartbeat(now);
+
             let is_over = until.is_some_and(|until| until <= now) || self.engine.is_finished();
             // In a flood the sockets are always readable, so this loop would never yield to the runtime.
             if turn.is_flooded || is_over || self.engine.has_updates() || self.write_log() {
                 return Ok(());
             }
         }
+    }
+
+    /// Returns when the event loop must wake up if no packet arrives.
+    fn next_wakeup(&self, now: Instant, until: Option<Instant>) -> Instant {
+        let pause_check = self.engine.pause_check().filter(|at| *at > now);
+        let deadlines = [self.engine.deadline(), pause_check, self.sockets.deadline(), until];
+        Instant::earliest(&deadlines).unwrap_or(Instant::MAX).min(now + heartbeat::INTERVAL)
     }
 
     /// Records that the event loop's wait for packets has ended or was cancelled. Returns whether the process
@@ -204,19 +215,11 @@ impl Driver {
         if turn.timers > 0 && self.expired(turn, now).is_none() {
             return false;
         }
-        if turn.packets < PACKETS_PER_TIMER
-            && let Some(received) = self.sockets.try_receive()
-        {
-            // Read after `waited` was, so that a preemption in between cannot make the packet seem older than it is.
-            let now = kernel::now();
-            turn.packets += 1;
-            turn.is_flooded |= turn.packets == PACKETS_PER_TIMER;
-            turn.first_arrival.get_or_insert_with(|| now - received.waited);
-            if let Ok(datagram) = received.datagram() {
-                self.engine.handle(now, Event::Packet(received.listen, datagram), &mut self.actions);
-            }
+
+        if turn.packets < PACKETS_PER_TIMER && self.receive_packet(turn) {
             return true;
         }
+
         let event = if let Some(listen) = self.sockets.take_broken() {
             // Before the timers, because an instance that receives nothing would become MASTER.
             Event::ListenFailed(listen)
@@ -237,12 +240,31 @@ impl Driver {
         true
     }
 
+    /// Passes the next queued packet to the engine. Returns whether there was one.
+    fn receive_packet(&mut self, turn: &mut Turn) -> bool {
+        let Some(received) = self.sockets.try_receive() else { return false };
+
+        // Read after `waited` was, so that a preemption in between cannot make the packet seem older than it is.
+        let now = kernel::now();
+        turn.packets += 1;
+        turn.is_flooded |= turn.packets == PACKETS_PER_TIMER;
+        turn.first_arrival.get_or_insert_with(|| now - received.waited);
+
+        if let Ok(datagram) = received.datagram() {
+            self.engine.handle(now, Event::Packet(received.listen, datagram), &mut self.actions);
+        }
+        true
+    }
+
     /// Returns the engine's deadline if it has passed, unless this event loop iteration has reached its limit
     /// of timers.
     fn expired(&self, turn: &Turn, now: Instant) -> Option<Instant> {
         // A reload proceeds in steps, and the address changes of one step must not wait for the following ones.
         let limit = if self.engine.is_reloading() { 1 } else { TIMERS_PER_TURN };
-        self.engine.deadline().filter(|deadline| *deadline <= now && turn.timers < limit)
+        if turn.timers >= limit {
+            return None;
+        }
+        self.engine.deadline().filter(|deadline| *deadline <= now)
     }
 
     /// Executes the pending actions if all of them are adverts. Returns whether it did.
@@ -250,6 +272,7 @@ impl Driver {
         if !self.actions.iter().all(|action| matches!(action, Action::Vrrp(_, vrrp::Action::Send(_)))) {
             return false;
         }
+
         let mut actions = std::mem::take(&mut self.actions);
         for chunk in actions.chunks(ADVERTS_PER_TIMESTAMP) {
             let now = kernel::now();
@@ -259,6 +282,7 @@ impl Driver {
                 }
             }
         }
+
         actions.clear();
         self.actions = actions;
         true

@@ -113,6 +113,7 @@ impl Executor {
             listen_errors: LogLimit::new(ERROR_LOG_INTERVAL),
             leaves_everything: false,
         };
+
         executor.configure(model, fifos);
         for own in model.own_interfaces() {
             executor.own_interfaces.adopt(&own);
@@ -142,6 +143,7 @@ impl Executor {
         self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
         self.watch_routing(model);
         self.resets.configure(kernel::now(), model);
+
         let buffers = &model.global.netlink;
         self.addresses.set_receive_buffer(buffers.requests);
         self.own_interfaces.set_receive_buffer(buffers.requests);
@@ -155,6 +157,7 @@ impl Executor {
         let mut routes = model.instances.iter().flat_map(|instance| &instance.routes).chain(&statics.routes);
         let mut rules = model.instances.iter().flat_map(|instance| &instance.rules).chain(&statics.rules);
         let is_needed = routes.next().is_some() || rules.any(|rule| !rule.no_track);
+
         if let Err(error) = self.routing.watch(is_needed) {
             error!(
                 "cannot monitor routes and rules, so their removal by another process will not be detected: \
@@ -186,11 +189,13 @@ impl Executor {
 
     /// Enables the `promote_secondaries` sysctl on the interfaces of `model`, and restores it on those that only `before` had.
     pub(super) fn promote_secondaries(&mut self, before: &Model, model: Option<&Model>) {
-        let stays = |name: &IfName| model.is_some_and(|model| model.promoted().any(|other| other == name));
-        for name in before.promoted().filter(|name| !stays(name)) {
-            self.own_interfaces.demote_secondaries(name);
+        let wanted: Vec<&IfName> = model.into_iter().flat_map(Model::promoted).collect();
+        for name in before.promoted() {
+            if !wanted.contains(&name) {
+                self.own_interfaces.demote_secondaries(name);
+            }
         }
-        for name in model.into_iter().flat_map(Model::promoted) {
+        for name in wanted {
             self.own_interfaces.promote_secondaries(name);
         }
     }
@@ -280,7 +285,7 @@ impl Executor {
                 warn!("another process keeps removing VIPs: {}", self.addresses.remover(interface));
             }
             // Not queued, because the instance cannot start without its interface.
-            Action::CreateInterface(make) => self.create_interface(&make),
+            Action::CreateInterface(request) => self.create_interface(&request),
             Action::RemoveInterface(own) => self.backlog.push_removal(own),
             Action::ReceiveBuffer(listen, bytes) => {
                 if let Err(error) = driver.sockets().set_receive_buffer(&listen, bytes) {
@@ -349,8 +354,9 @@ impl Executor {
                 self.etcd.send_revocations();
             }
         }
+
         self.update_claim_filter(engine);
-        if self.deadline().is_some_and(|deadline| deadline <= now) {
+        if is_due(self.deadline(), now) {
             self.handle_timers(now, engine, states);
         }
     }
@@ -373,6 +379,7 @@ impl Executor {
                 error!("cannot renew the lifetime of a VIP: {error}");
             }
         }
+
         if self.backlog.is_empty() {
             self.resets.finish(&mut self.firewall);
         }
@@ -390,7 +397,7 @@ impl Executor {
 
     /// Checks that removed VIPs are really gone, because one that stays would be on two nodes.
     fn verify_removals(&mut self, now: Instant, monitor: &mut LinkMonitor) {
-        if self.addresses.deadline().is_some_and(|deadline| deadline <= now) {
+        if is_due(self.addresses.deadline(), now) {
             self.addresses.verify(now, monitor.addresses());
         }
     }
@@ -454,11 +461,13 @@ impl Executor {
             Slice::SweepFirewall => self.firewall.sweep(),
             Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];
-                log_address_errors(addresses, &self.addresses.acquire(kernel::now(), owner, addresses));
+                let failed = self.addresses.acquire(kernel::now(), owner, addresses);
+                log_address_errors(addresses, &failed);
                 self.routing.record_own_address_change(AddressChange::Added);
             }
             Slice::Remove(owner, addresses, range) => {
-                log_address_errors(&addresses, &self.addresses.release(owner, &addresses, range.clone()));
+                let failed = self.addresses.release(owner, &addresses, range.clone());
+                log_address_errors(&addresses, &failed);
                 for InterfaceAddress { interface, address } in &addresses[range] {
                     let change = AddressChange::Removed(*interface, address.prefix.address());
                     self.routing.record_own_address_change(change);
@@ -466,11 +475,14 @@ impl Executor {
             }
             Slice::AddRouting(owner, routing, range) => {
                 let routing = &routing[range];
-                log_routing_errors(routing, &self.routing.add(kernel::now(), owner, routing));
+                let failed = self.routing.add(kernel::now(), owner, routing);
+                log_routing_errors(routing, &failed);
             }
             Slice::RemoveRouting(owner, routing, range) => {
-                let (routing, pending) = (&routing[range], self.backlog.pending_routing(owner));
-                log_routing_errors(routing, &self.routing.remove_or_replace(owner, routing, pending));
+                let routing = &routing[range];
+                let pending = self.backlog.pending_routing(owner);
+                let failed = self.routing.remove_or_replace(owner, routing, pending);
+                log_routing_errors(routing, &failed);
             }
             Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
             Slice::Probe(probe) => self.announcer.probe(&probe),
@@ -485,8 +497,8 @@ impl Executor {
     /// The check is made here because an announcement can wait in the engine or the backlog while its address
     /// is removed.
     fn announce(&mut self, announcements: &[Announcement], now: Instant) {
-        let is_present = |one: &&Announcement| !self.addresses.is_missing(one.interface, one.address);
-        let present: Vec<_> = announcements.iter().filter(is_present).copied().collect();
+        let mut present = announcements.to_vec();
+        present.retain(|vip| !self.addresses.is_missing(vip.interface, vip.address));
         self.announcer.announce(&present, 1, now);
     }
 
@@ -502,15 +514,15 @@ impl Executor {
         }
     }
 
-    fn create_interface(&mut self, make: &InterfaceRequest) {
-        let OwnInterface { name, parent, .. } = &*make.interface;
-        if let Err(error) = self.own_interfaces.make(make, &mut self.addresses)
+    fn create_interface(&mut self, request: &InterfaceRequest) {
+        let OwnInterface { name, parent, .. } = &*request.interface;
+        if let Err(error) = self.own_interfaces.make(request, &mut self.addresses)
             && !error.is_parent_missing()
             && let Some(suppressed) = self.interface_errors.admit(kernel::now(), name)
         {
             error!("cannot set up interface {name} on {parent}: {error}{suppressed}");
         }
-        self.firewall.guard(&make.interface, make.link_local);
+        self.firewall.guard(&request.interface, request.link_local);
     }
 
     fn remove_interface(&mut self, own: &OwnInterface) {
@@ -548,9 +560,11 @@ impl Executor {
             states.record_notify_started(id);
         }
         self.start_notify_scripts(now, states);
+
         if let Some(line) = fifo_line(notice) {
             self.fifos.write(&line);
         }
+
         let is_mailed = matches!(
             notice.kind,
             NoticeKind::Entered(_)
@@ -607,8 +621,13 @@ impl Executor {
 
     /// Takes the messages for the supervisor: the changed sysctls, and the notifications to mail.
     pub(super) fn take_reports(&mut self) -> impl Iterator<Item = FromVrrp> + use<> {
-        let mails = (!self.mails.is_empty()).then(|| FromVrrp::Notices(std::mem::take(&mut self.mails)));
-        self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
+        let settings = self.own_interfaces.changed_settings().map(FromVrrp::Settings);
+        let mails = if self.mails.is_empty() {
+            None
+        } else {
+            Some(FromVrrp::Notices(std::mem::take(&mut self.mails)))
+        };
+        settings.into_iter().chain(mails)
     }
 
     /// Returns the health problems of failed notify scripts, and of VIPs, routes, rules, sysctls and connection resets
@@ -647,11 +666,20 @@ impl Executor {
 
     /// Returns the earliest deadline of any notify script, retry or timeout. [`Self::run`] must be called by then.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let retry = Instant::earliest(&[self.routing.deadline(), self.addresses.retry_at()]);
+        let mut retry = Instant::earliest(&[self.routing.deadline(), self.addresses.retry_at()]);
+        if retry.is_some() && !self.may_retry() {
+            retry = None;
+        }
+
+        // Removals are verified only after the backlog is done.
+        let mut verification = self.addresses.deadline();
+        if verification.is_some() && self.has_work() {
+            verification = None;
+        }
+
         Instant::earliest(&[
-            retry.filter(|_| self.may_retry()),
-            // Removals are verified only after the backlog is done.
-            self.addresses.deadline().filter(|_| !self.has_work()),
+            retry,
+            verification,
             self.notify_scripts.deadline(),
             self.backlog.firewall_timeout(),
             self.own_interfaces.deadline(),
@@ -667,20 +695,21 @@ impl Executor {
     /// Starts due notify scripts, handles timeouts, and retries address and route changes that the kernel rejected.
     fn handle_timers(&mut self, now: Instant, engine: &Engine, states: &StateWriter) {
         self.start_notify_scripts(now, states);
-        if self.own_interfaces.deadline().is_some_and(|deadline| deadline <= now) {
+        if is_due(self.own_interfaces.deadline(), now) {
             self.own_interfaces.enforce_settings(now);
         }
-        if self.backlog.firewall_timeout().is_some_and(|ends| ends <= now) {
+        if is_due(self.backlog.firewall_timeout(), now) {
             error!("nftables does not respond; adding the VIPs before their `no_accept` rules are installed");
             self.backlog.resume_timed_out(now);
         }
+
         if !self.may_retry() {
             return;
         }
-        if self.routing.deadline().is_some_and(|deadline| deadline <= now) {
+        if is_due(self.routing.deadline(), now) {
             self.routing.retry(now, |routing| engine.view().holds_routing(routing));
         }
-        if self.addresses.retry_at().is_some_and(|at| at <= now) {
+        if is_due(self.addresses.retry_at(), now) {
             self.retry_addresses(now, engine);
         }
     }
@@ -691,9 +720,13 @@ impl Executor {
         for InterfaceAddress { interface, address } in &added {
             info!("added address {} on interface {} after a retry", address.prefix, interface.get());
         }
-        let is_added =
-            |one: &&Announcement| added.iter().any(|placed| placed.key() == (one.interface, one.address));
-        let announcements: Vec<_> = engine.view().announced().filter(is_added).copied().collect();
+
+        let mut announcements = Vec::new();
+        for vip in engine.view().announced() {
+            if added.iter().any(|placed| placed.key() == (vip.interface, vip.address)) {
+                announcements.push(*vip);
+            }
+        }
         self.announce(&announcements, now);
     }
 
@@ -709,6 +742,7 @@ impl Executor {
             if self.backlog.is_empty() {
                 break;
             }
+
             let reset_timeout = self.resets.waits_until(&self.firewall);
             tokio::select! {
                 progress = self.firewall.progress() => progress?,
@@ -716,6 +750,7 @@ impl Executor {
             }
             self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
         }
+
         self.verify_removals(kernel::now(), monitor);
         if engine.model().global.process.keep_at_stop { Ok(()) } else { self.firewall.remove().await }
     }
@@ -725,12 +760,17 @@ impl Executor {
         let limit = self.notify_scripts.stop(kernel::now(), child_wait_time);
         let notify_scripts = tokio::time::timeout(limit, finish_notify_scripts(&mut self.notify_scripts));
         let (finished, ()) = tokio::join!(notify_scripts, self.fifos.finish(FIFO_TIMEOUT));
+
         match finished {
             Ok(()) => self.notify_scripts.terminate_overtaken(),
             Err(_) => self.notify_scripts.kill_all(),
         }
         self.scripts.kill_all();
     }
+}
+
+fn is_due(deadline: Option<Instant>, now: Instant) -> bool {
+    deadline.is_some_and(|deadline| deadline <= now)
 }
 
 /// Whether an action of the shutdown removes something that a MASTER holds, or makes its peers take over.
@@ -753,12 +793,13 @@ async fn finish_notify_scripts(notify_scripts: &mut NotifyRunner) {
     loop {
         // No adverts are due any more, so the scripts need not be started a few at a time.
         let now = kernel::now();
-        while notify_scripts.deadline().is_some_and(|deadline| deadline <= now) {
+        while is_due(notify_scripts.deadline(), now) {
             notify_scripts.due(now, |_| {});
         }
         if !notify_scripts.is_stopping() {
             return;
         }
+
         let deadline = notify_scripts.deadline();
         tokio::select! {
             ended = notify_scripts.next() => notify_scripts.ended(kernel::now(), ended),

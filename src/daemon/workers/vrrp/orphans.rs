@@ -38,47 +38,79 @@ pub(super) fn adopt(
     if takeovers.is_empty() {
         return Vec::new();
     }
+
     let mut candidates: Vec<Candidate> = Stat::all_running().filter_map(Candidate::of).collect();
     let saved_calls = takeovers.iter().filter_map(|settings| file.takeover(&settings.name)?.call());
     let mut next_id = saved_calls.map(|call| call.id.0.wrapping_add(1)).max().unwrap_or_default();
+
     let mut resumed = Vec::new();
     for settings in takeovers {
-        let saved = file.takeover(&settings.name).cloned();
+        let mut saved = file.takeover(&settings.name).cloned();
         for service in settings.services().chain(saved.iter().flat_map(SavedTakeover::services)) {
-            for monitor in candidates.iter().filter(|one| one.is_call(service, Task::Monitor)) {
-                // It may have exited by now.
-                let _ = killpg(Pid::from_raw(monitor.process.pid), Signal::SIGKILL);
-            }
+            kill_monitors(service, &candidates);
         }
-        for node in settings.fence.iter().flat_map(|fences| &fences.nodes) {
-            let is_agent =
-                |one: &mut Candidate| one.runs(&node.program()) && one.has(script::NODE_VARIABLE, &node.name);
-            for Candidate { process, .. } in candidates.extract_if(.., is_agent) {
-                let remaining = node.timeout.saturating_sub(process.age().unwrap_or_default());
-                if let Some(orphan) = orphan(process) {
-                    agents.adopt_fence(&node.name, orphan, remaining);
-                }
-            }
+        adopt_fence_agents(settings, &mut candidates, agents);
+
+        if saved.is_none()
+            && let Some(call) = unsaved_call(settings, &candidates, &mut next_id)
+        {
+            saved = Some(SavedTakeover::inferred(settings, call));
         }
-        let unsaved =
-            || Some(SavedTakeover::inferred(settings, unsaved_call(settings, &candidates, &mut next_id)?));
-        let Some(mut saved) = saved.or_else(unsaved) else { continue };
-        if let Some(call) = saved.call() {
-            // The predecessor may have died before it recorded the process.
-            let search =
-                || Some(candidates.iter().find(|one| one.is_call(&call.service, call.task))?.process);
-            match file.process(call.id).or_else(search).and_then(|process| Some((process, orphan(process)?)))
-            {
-                Some((process, orphan)) => {
-                    file.record_process(call.id, process);
-                    agents.adopt(call, orphan);
-                }
-                None => saved.forget_call(),
-            }
+        if let Some(mut saved) = saved {
+            adopt_call(&mut saved, &candidates, file, agents);
+            resumed.push(saved);
         }
-        resumed.push(saved);
     }
     resumed
+}
+
+fn kill_monitors(service: &VrrpService, candidates: &[Candidate]) {
+    for monitor in candidates.iter().filter(|candidate| candidate.is_call(service, Task::Monitor)) {
+        // It may have exited by now.
+        let _ = killpg(Pid::from_raw(monitor.process.pid), Signal::SIGKILL);
+    }
+}
+
+/// Moves the running fence agents of a `vrrp_takeover` block from `candidates` to `agents`.
+fn adopt_fence_agents(settings: &VrrpTakeover, candidates: &mut Vec<Candidate>, agents: &mut Agents) {
+    let Some(fences) = &settings.fence else { return };
+    for node in &fences.nodes {
+        let is_agent = |candidate: &mut Candidate| {
+            candidate.runs(&node.program()) && candidate.has(script::NODE_VARIABLE, &node.name)
+        };
+        for Candidate { process, .. } in candidates.extract_if(.., is_agent) {
+            let remaining = node.timeout.saturating_sub(process.age().unwrap_or_default());
+            if let Some(orphan) = orphan(process) {
+                agents.adopt_fence(&node.name, orphan, remaining);
+            }
+        }
+    }
+}
+
+/// Hands the service start or stop that was in progress to `agents`, or forgets it if its agent has exited.
+fn adopt_call(
+    saved: &mut SavedTakeover,
+    candidates: &[Candidate],
+    file: &mut TakeoverFile,
+    agents: &mut Agents,
+) {
+    let Some(call) = saved.call() else { return };
+    // The predecessor may have died before it recorded the process.
+    let process = file.process(call.id).or_else(|| find_call(candidates, &call.service, call.task));
+
+    if let Some(process) = process
+        && let Some(orphan) = orphan(process)
+    {
+        file.record_process(call.id, process);
+        agents.adopt(call, orphan);
+    } else {
+        saved.forget_call();
+    }
+}
+
+fn find_call(candidates: &[Candidate], service: &VrrpService, task: Task) -> Option<ProcessId> {
+    let agent = candidates.iter().find(|candidate| candidate.is_call(service, task))?;
+    Some(agent.process)
 }
 
 /// Hands the notify `scripts` of a previous VRRP process to `runner`.
@@ -103,7 +135,7 @@ pub(super) fn adopt_scripts(scripts: Vec<(InstanceId, SavedScript)>, runner: &mu
 fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut u32) -> Option<RunningCall> {
     let mut actions = settings.services().flat_map(|service| [(service, Task::Start), (service, Task::Stop)]);
     actions.find_map(|(service, task)| {
-        let age = candidates.iter().find(|one| one.is_call(service, task))?.process.age()?;
+        let age = find_call(candidates, service, task)?.age()?;
         let since = kernel::now() - age;
         Some(RunningCall { id: CallId::allocate(next_id), service: Arc::clone(service), task, since })
     })

@@ -2,6 +2,8 @@
 //!
 //! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
 
+use std::sync::Arc;
+
 use tracing::warn;
 use vrrpd_model::config::NotifyScripts;
 use vrrpd_proto::bfd::SessionUpdate;
@@ -18,7 +20,7 @@ use super::orphans;
 use super::takeover_file::TakeoverFile;
 use crate::daemon::ipc::probes::key_of;
 use crate::daemon::ipc::state_file::{Layout, StateWriter};
-use crate::daemon::ipc::state_records::{MAX_SCRIPTS, SavedScript, name_hash};
+use crate::daemon::ipc::state_records::{MAX_SCRIPTS, Records, SavedScript, name_hash};
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
 
@@ -51,27 +53,29 @@ impl SavedState {
     /// `executor` receives the running agents and notify scripts, and the cached addresses and cluster IDs of etcd.
     pub(super) fn resume(&mut self, engine: &Engine, kept: Kept, executor: &mut Executor) -> Resume {
         let Kept { instances, admin_states, unmanaged, is_stopping } = kept;
-        let (records, takeovers) = (self.states.records(), &engine.model().takeovers);
-        let left_running = self.states.left_by_predecessor(takeovers.iter().map(|one| one.name.as_str()));
-        let saved_check = |check: &ScriptMonitor| records.checks.get(&key_of(check.settings())).copied();
-        self.lay_out(engine, &left_running, saved_check);
-        let checks = engine
-            .view()
-            .probed_checks()
-            .filter_map(|(_, check)| Some((check.settings().clone(), saved_check(check)?)));
-        let groups = engine.view().groups().filter_map(|(_, name, _)| {
-            let record = records.groups.get(&name_hash(name))?;
-            (record.state != State::Init && !record.notify_pending).then(|| (name.clone(), record.state))
-        });
+        let records = self.states.records();
+        let takeovers = &engine.model().takeovers;
+        let names = takeovers.iter().map(|takeover| takeover.name.as_str());
+        let left_running = self.states.left_by_predecessor(names);
+        self.lay_out(engine, &left_running, |check| saved_check(&records, check));
+
+        let mut checks = Vec::new();
+        for (_, check) in engine.view().probed_checks() {
+            if let Some(saved) = saved_check(&records, check) {
+                checks.push((check.settings().clone(), saved));
+            }
+        }
+
         orphans::adopt_scripts(self.states.scripts(&records), executor.notify_scripts());
         let file = &mut self.takeover_file;
         executor.etcd().cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
+
         Resume {
             instances,
-            groups: groups.collect(),
+            groups: notified_groups(engine, &records),
             admin_states,
             unmanaged,
-            checks: checks.collect(),
+            checks,
             services: self.states.services().map(|(name, condition)| (name.to_owned(), condition)).collect(),
             left_running,
             takeovers: orphans::adopt(takeovers, file, executor.agents()),
@@ -83,8 +87,11 @@ impl SavedState {
     /// The saved BFD session states. They apply until the BFD process sends current ones, so that a restart moves no VIP.
     pub(super) fn resume_sessions(&self) -> Vec<Event<'static>> {
         let sent = kernel::now();
-        let event = |(name, up): (&str, _)| Event::Bfd(SessionUpdate { name: name.to_owned(), up, sent });
-        self.states.sessions().map(event).collect()
+        let mut events = Vec::new();
+        for (name, up) in self.states.sessions() {
+            events.push(Event::Bfd(SessionUpdate { name: name.to_owned(), up, sent }));
+        }
+        events
     }
 
     /// Lays out the state file for the engine's configuration. A failure is logged and does not stop VRRP.
@@ -98,21 +105,26 @@ impl SavedState {
         left: &[(String, u64)],
         check_state: impl Fn(&ScriptMonitor) -> Option<SavedCheck>,
     ) {
+        let view = engine.view();
         let keys = engine.instances().map(|instance| instance.settings().key());
-        let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
-        let checks = engine
-            .view()
-            .probed_checks()
-            .map(|(id, check)| (id, key_of(check.settings()), check_state(check)));
+        let instances: Vec<_> = engine.ids().zip(keys).collect();
+        let groups: Vec<_> = view.groups().map(|(id, name, _)| (id, &**name)).collect();
+        let services: Vec<_> = view.services().map(|(name, _)| name).collect();
+        let leases: Vec<_> = view.leased_takeovers().map(str::to_owned).collect();
+        let mut checks = Vec::new();
+        for (id, check) in view.probed_checks() {
+            checks.push((id, key_of(check.settings()), check_state(check)));
+        }
+
         let layout = Layout {
-            instances: &engine.ids().zip(keys).collect::<Vec<_>>(),
-            groups: &engine.view().groups().map(|(id, name, _)| (id, &**name)).collect::<Vec<_>>(),
+            instances: &instances,
+            groups: &groups,
             scripts: &with_notify_scripts(engine),
-            sessions: &sessions.map(|session| session.name.clone()).collect::<Vec<_>>(),
-            services: &engine.view().services().map(|(name, _)| name).collect::<Vec<_>>(),
-            leases: &engine.view().leased_takeovers().map(str::to_owned).collect::<Vec<_>>(),
+            sessions: &session_names(engine),
+            services: &services,
+            leases: &leases,
             left,
-            checks: &checks.collect::<Vec<_>>(),
+            checks: &checks,
         };
         if let Err(error) = self.states.arrange(layout) {
             warn!(
@@ -127,6 +139,7 @@ impl SavedState {
         for (id, _, state) in engine.view().groups() {
             self.states.record_state(id, state.unwrap_or(State::Init), notify_pending(id));
         }
+
         for (id, instance) in engine.ids().zip(engine.instances()) {
             let is_pending = instance.notifier().must_renotify() || notify_pending(id);
             self.states.record_state(id, instance.notifier().notified_state(), is_pending);
@@ -141,6 +154,7 @@ impl SavedState {
         if let Action::SaveCheck(id, state) = action {
             self.states.record_check(*id, state);
         }
+
         let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
         match notice.kind {
             NoticeKind::Entered(state) => self.states.record_state(*id, state, true),
@@ -162,6 +176,7 @@ impl SavedState {
         for id in runner.take_changed() {
             let mut running: Vec<_> = runner.running(id).collect();
             let latest = running.split_off(running.len().saturating_sub(MAX_SCRIPTS));
+
             let mut scripts = Vec::new();
             for RunningScript { pid, is_overtaken } in latest {
                 if let Some(stat) = Stat::running(pid) {
@@ -183,16 +198,42 @@ impl SavedState {
                 self.arrange(engine);
             }
         }
+
         if let Some((addresses, clusters)) = etcd.cache().take_unsaved(&engine.model().takeovers) {
             self.takeover_file.record_etcd(addresses, clusters);
         }
         if let Some(takeovers) = engine.view().saved_takeovers() {
             self.takeover_file.save(takeovers);
         }
+
         for lease in engine.view().leases() {
             self.states.record_lease(&lease.takeover, lease.id, lease.until);
         }
     }
+}
+
+fn saved_check(records: &Records, check: &ScriptMonitor) -> Option<SavedCheck> {
+    records.checks.get(&key_of(check.settings())).copied()
+}
+
+/// Returns the name and state of each sync group whose state the previous VRRP process has notified.
+fn notified_groups(engine: &Engine, records: &Records) -> Vec<(Arc<str>, State)> {
+    let mut groups = Vec::new();
+    for (_, name, _) in engine.view().groups() {
+        if let Some(record) = records.groups.get(&name_hash(name))
+            && record.state != State::Init
+            && !record.notify_pending
+        {
+            groups.push((name.clone(), record.state));
+        }
+    }
+    groups
+}
+
+/// Returns the names of the BFD sessions that report to the VRRP process.
+fn session_names(engine: &Engine) -> Vec<String> {
+    let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
+    sessions.map(|session| session.name.clone()).collect()
 }
 
 fn left_running(engine: &Engine) -> Vec<(String, u64)> {
@@ -201,8 +242,19 @@ fn left_running(engine: &Engine) -> Vec<(String, u64)> {
 
 /// Returns the instances and sync groups that have notify settings.
 fn with_notify_scripts(engine: &Engine) -> Vec<InstanceId> {
-    let (model, none) = (engine.model(), NotifyScripts::default());
-    let instances = engine.ids().zip(model.instances.iter().map(|instance| &*instance.notify));
-    let groups = engine.view().groups().zip(&model.sync_groups).map(|((id, ..), group)| (id, &*group.notify));
-    instances.chain(groups).filter(|(_, scripts)| **scripts != none).map(|(id, _)| id).collect()
+    let model = engine.model();
+    let no_scripts = NotifyScripts::default();
+
+    let mut ids = Vec::new();
+    for (id, instance) in engine.ids().zip(&model.instances) {
+        if *instance.notify != no_scripts {
+            ids.push(id);
+        }
+    }
+    for ((id, ..), group) in engine.view().groups().zip(&model.sync_groups) {
+        if *group.notify != no_scripts {
+            ids.push(id);
+        }
+    }
+    ids
 }
