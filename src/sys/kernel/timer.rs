@@ -39,6 +39,7 @@ impl DeadlineTimer {
         if self.armed == deadline {
             return Ok(());
         }
+
         match deadline {
             Some(deadline) => {
                 let at = Expiration::OneShot(absolute(deadline));
@@ -59,11 +60,14 @@ impl DeadlineTimer {
     /// # Errors
     /// `timerfd_settime` failed.
     pub fn set_no_later_than(&mut self, now: Instant, deadline: Instant) -> io::Result<()> {
-        let left = |at: Instant| at.as_nanos().saturating_sub(now.as_nanos());
-        match self.armed {
-            Some(armed) if armed <= deadline && left(armed) >= left(deadline) / 5 * 3 => Ok(()),
-            _ => self.set(Some(deadline)),
+        let Some(armed) = self.armed else { return self.set(Some(deadline)) };
+
+        let nanos_to_armed = armed.as_nanos().saturating_sub(now.as_nanos());
+        let nanos_to_deadline = deadline.as_nanos().saturating_sub(now.as_nanos());
+        if armed <= deadline && nanos_to_armed >= nanos_to_deadline / 5 * 3 {
+            return Ok(());
         }
+        self.set(Some(deadline))
     }
 
     /// Waits until the deadline has passed, and disarms the timer. Cancel-safe.
@@ -90,6 +94,7 @@ pub async fn sleep_until(at: Instant) {
     if at <= clock::now() {
         return;
     }
+
     let expired = async {
         let mut timer = DeadlineTimer::new()?;
         timer.set(Some(at))?;

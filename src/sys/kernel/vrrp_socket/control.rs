@@ -22,6 +22,7 @@ impl Control {
         let space = length.next_multiple_of(size_of::<usize>());
         debug_assert!(self.used + space <= CAPACITY, "control messages exceed the buffer");
         let Some(message) = self.bytes.get_mut(self.used..self.used + space) else { return };
+
         let (header, body) = message.split_at_mut(HEADER);
         let (size, rest) = header.split_at_mut(size_of::<usize>());
         size.copy_from_slice(&length.to_ne_bytes());

@@ -19,25 +19,40 @@ const MODULO: u32 = libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K;
 const ADD_X: u32 = libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X;
 const IF_EQUAL_X: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X;
 
+/// Length of an IPv4 header without options.
+const HEADER: u32 = 20;
+/// Length of the longest advert (20 addresses) whose checksum the socket filter verifies. There is a limit because
+/// classic BPF has no loops, and a conditional jump spans at most 255 instructions.
+const LONGEST: u32 = 96;
+/// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
+const ONES: u32 = 0xffff;
+
 /// Builds the filter for a receive socket. With `only`, it passes just the packets for those VRIDs and drops
 /// wrong checksums.
 pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
     let mut program = Vec::new();
-    if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
+    if listen.to == ListenTo::Unicast && listen.family == Family::V6 {
         program.extend(drop_multicast());
     }
-    if let Some(only) = only {
-        if verifies_checksums(listen) {
-            program.extend(drop_wrong_checksum());
-        }
-        match listen.family {
-            Family::V4 => program.extend([step(LOAD_X_IPV4_HEADER_LENGTH, 0), step(LOAD_BYTE_AFTER_X, 1)]),
-            Family::V6 => program.push(step(LOAD_BYTE, 1)),
-        }
-        let pass = |vrid: u8| [operation(IF_EQUAL, 0, 1, vrid.into()), PASS];
-        program.extend((1..=u8::MAX).filter(|vrid| only.has(*vrid)).flat_map(pass));
+    let Some(only) = only else {
+        program.push(PASS);
+        return program;
+    };
+
+    if verifies_checksums(listen) {
+        program.extend(drop_wrong_checksum());
     }
-    program.push(if only.is_some() { DROP } else { PASS });
+
+    match listen.family {
+        Family::V4 => program.extend([step(LOAD_X_IPV4_HEADER_LENGTH, 0), step(LOAD_BYTE_AFTER_X, 1)]),
+        Family::V6 => program.push(step(LOAD_BYTE, 1)),
+    }
+    for vrid in 1..=u8::MAX {
+        if only.has(vrid) {
+            program.extend([operation(IF_EQUAL, 0, 1, vrid.into()), PASS]);
+        }
+    }
+    program.push(DROP);
     program
 }
 
@@ -56,36 +71,12 @@ fn drop_multicast() -> [SockFilter; 3] {
 ///
 /// The program is built from its end, because each jump needs the distance to its target.
 fn drop_wrong_checksum() -> Vec<SockFilter> {
-    /// Length of an IPv4 header without options.
-    const HEADER: u32 = 20;
-    /// Length of the longest advert (20 addresses) whose checksum the socket filter verifies. There is a limit because
-    /// classic BPF has no loops, and a conditional jump spans at most 255 instructions.
-    const LONGEST: u32 = 96;
-    /// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
-    const ONES: u32 = 0xffff;
-    let add_word = |at| {
-        [at, at + 2]
-            .into_iter()
-            .flat_map(move |at| [step(LOAD_HALF_WORD, at), step(ADD_X, 0), step(COPY_TO_X, 0)])
-    };
-    let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
-    let is_right = |skipped| [step(MODULO, ONES), operation(IF_EQUAL, skipped, 0, 0)];
+    let check = drop_wrong_sum();
 
-    // The pseudo-header: source, destination, length and protocol.
-    let mut with_pseudo_header: Vec<_> = add_word(12).chain(add_word(16)).collect();
-    with_pseudo_header.extend([
-        step(LOAD_LENGTH, 0),
-        step(ADD, VRRP.cast_unsigned() - HEADER),
-        step(ADD_X, 0),
-    ]);
-    with_pseudo_header.extend(is_right(1).into_iter().chain([DROP]));
-    let without_pseudo_header = [step(COPY_FROM_X, 0)].into_iter().chain(is_right(over(&with_pseudo_header)));
-    let check: Vec<_> = without_pseudo_header.chain(with_pseudo_header).collect();
-
-    let mut program = vec![step(JUMP, over(&check).into())];
+    let mut program = vec![step(JUMP, distance_over(&check).into())];
     for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
-        let ends_here = [step(LOAD_LENGTH, 0), operation(IF_EQUAL, over(&program), 0, at + 4)];
-        program.splice(..0, add_word(at).chain(ends_here));
+        let ends_here = [step(LOAD_LENGTH, 0), operation(IF_EQUAL, distance_over(&program), 0, at + 4)];
+        program.splice(..0, add_word(at).into_iter().chain(ends_here));
     }
     program.insert(0, step(LOAD_X, 0));
     program.extend(check);
@@ -103,10 +94,53 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
         step(ADD_X, 0),
         step(COPY_TO_X, 0),
         step(LOAD_LENGTH, 0),
-        operation(IF_EQUAL_X, 0, over(&program), 0),
+        operation(IF_EQUAL_X, 0, distance_over(&program), 0),
     ];
     program.splice(..0, length_matches);
-    let has_no_options = [step(LOAD_BYTE, 0), operation(IF_EQUAL, 0, over(&program), 0x45)];
+
+    let has_no_options = [step(LOAD_BYTE, 0), operation(IF_EQUAL, 0, distance_over(&program), 0x45)];
     program.splice(..0, has_no_options);
     program
+}
+
+/// Drops a packet unless the sum of its VRRP message, which is in X, is valid with or without the pseudo-header.
+fn drop_wrong_sum() -> Vec<SockFilter> {
+    // The pseudo-header: source, destination, length and protocol.
+    let mut with_pseudo_header = Vec::new();
+    with_pseudo_header.extend(add_word(12));
+    with_pseudo_header.extend(add_word(16));
+    with_pseudo_header.extend([
+        step(LOAD_LENGTH, 0),
+        step(ADD, VRRP.cast_unsigned() - HEADER),
+        step(ADD_X, 0),
+    ]);
+    with_pseudo_header.extend(skip_if_valid(1));
+    with_pseudo_header.push(DROP);
+
+    let mut program = vec![step(COPY_FROM_X, 0)];
+    program.extend(skip_if_valid(distance_over(&with_pseudo_header)));
+    program.extend(with_pseudo_header);
+    program
+}
+
+/// Adds both halves of the 32-bit word at offset `at` to X.
+fn add_word(at: u32) -> [SockFilter; 6] {
+    [
+        step(LOAD_HALF_WORD, at),
+        step(ADD_X, 0),
+        step(COPY_TO_X, 0),
+        step(LOAD_HALF_WORD, at + 2),
+        step(ADD_X, 0),
+        step(COPY_TO_X, 0),
+    ]
+}
+
+/// Skips `count` instructions if the accumulator holds the sum of a valid packet.
+fn skip_if_valid(count: u8) -> [SockFilter; 2] {
+    [step(MODULO, ONES), operation(IF_EQUAL, count, 0, 0)]
+}
+
+/// Returns the distance of a jump over `steps`.
+fn distance_over(steps: &[SockFilter]) -> u8 {
+    u8::try_from(steps.len()).expect("`LONGEST` is short enough")
 }

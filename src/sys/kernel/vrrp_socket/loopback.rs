@@ -42,8 +42,9 @@ impl LoopedPacket {
         let mut ah = [0; authentication_header::LEN];
         // The next header, and the length in 32-bit words minus two (RFC 2402 §2.2).
         ah[..2].copy_from_slice(&[VRRP as u8, (authentication_header::LEN / 4 - 2) as u8]);
-        let (protocol, ah) =
-            if self.uses_ah { (authentication_header::PROTOCOL, &ah[..]) } else { (VRRP as u8, &[][..]) };
+        let ah: &[u8] = if self.uses_ah { &ah } else { &[] };
+
+        let protocol = if self.uses_ah { authentication_header::PROTOCOL } else { VRRP as u8 };
         let total = send_ipv4::HEADER + ah.len() + message.len();
         let total = u16::try_from(total).map_err(|_| io::ErrorKind::InvalidInput)?;
         let header = send_ipv4::header(total, 0, 0, protocol, source, group);
@@ -61,9 +62,11 @@ impl LoopedPacket {
         socket.set_multicast_hops_v6(0)?;
         ignore_unsupported("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
         ignore_unsupported("IPV6_FREEBIND", socket.set_freebind_v6(true))?;
+
         let mut control = Control::new();
         let info = send_ipv6::packet_info(source, Some(self.interface));
         control.push(libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, &info);
+
         let to = SockAddr::from(SocketAddrV6::new(group, 0, 0, self.interface.get()));
         let parts = [IoSlice::new(message)];
         let header = MsgHdr::new().with_addr(&to).with_buffers(&parts).with_control(control.bytes());

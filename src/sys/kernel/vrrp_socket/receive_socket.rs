@@ -76,16 +76,18 @@ impl ReceiveSocket {
         let protocol = Protocol::from(if listen.uses_ah { AUTHENTICATION_HEADER } else { VRRP });
         let domain = if address.is_ipv4() { Domain::IPV4 } else { Domain::IPV6 };
         let socket = Socket::new(domain, Type::RAW.nonblocking(), Some(protocol))?;
+
         match address {
             IpAddr::V4(_) => prepare_v4(&socket)?,
             IpAddr::V6(_) => prepare_v6(&socket)?,
         }
-        if (listen.to, listen.family) == (ListenTo::Unicast, Family::V6) {
+        if listen.to == ListenTo::Unicast && listen.family == Family::V6 {
             socket.attach_filter(&filter(listen, None))?;
         }
         // Without kernel timestamps, a packet counts as having arrived when it is read.
         let stamped = setsockopt(&socket, sockopt::ReceiveTimestampns, &true);
         ignore_unsupported("SO_TIMESTAMPNS", stamped.map_err(io::Error::from))?;
+
         bind(&socket, address, listen.interface)?;
         let socket = Self { socket, listen, errors: 0, flood: FloodDetector::NONE, is_filtered: false };
         socket.discard_strays();
@@ -100,15 +102,18 @@ impl ReceiveSocket {
     pub(super) fn receive(&self, buffer: &mut [u8]) -> nix::Result<Arrival> {
         let Message { length, source, destination, hop_limit, timestamp, .. } =
             receive(&self.socket, buffer)?;
-        let waited =
-            timestamp.map_or(Duration::ZERO, |timestamp| clock::unix_time().saturating_sub(timestamp));
-        let ipv6 = |address| match address {
-            Some(IpAddr::V6(address)) => address,
-            Some(IpAddr::V4(_)) | None => Ipv6Addr::UNSPECIFIED,
+        let waited = match timestamp {
+            Some(timestamp) => clock::unix_time().saturating_sub(timestamp),
+            None => Duration::ZERO,
         };
+
         let header = match self.listen.family {
             Family::V4 => Header::Ipv4,
-            Family::V6 => Header::Ipv6 { source: ipv6(source), destination: ipv6(destination), hop_limit },
+            Family::V6 => Header::Ipv6 {
+                source: ipv6_or_unspecified(source),
+                destination: ipv6_or_unspecified(destination),
+                hop_limit,
+            },
         };
         Ok(Arrival { length, waited, header })
     }
@@ -117,15 +122,19 @@ impl ReceiveSocket {
     /// the socket if there are too many. Returns whether this call attached the filter.
     #[inline]
     pub(super) fn detect_flood(&mut self, packet: &[u8], arrival: &Arrival, wanted: &Wanted) -> bool {
-        let Some(vrid) = unwanted::vrid(self.listen, packet).filter(|_| !self.is_filtered) else {
+        if self.is_filtered {
             return false;
-        };
-        let more = if wanted.has(vrid) {
+        }
+        let Some(vrid) = unwanted::vrid(self.listen, packet) else { return false };
+
+        let unwanted_packets = if wanted.has(vrid) {
             self.flood.sample_checksum(|| arrival.with_bytes(self.listen, packet))
         } else {
             1
         };
-        self.is_filtered = more > 0 && self.flood.record(clock::now(), more) && self.set_filter(Some(wanted));
+        if unwanted_packets > 0 && self.flood.record(clock::now(), unwanted_packets) {
+            self.is_filtered = self.set_filter(Some(wanted));
+        }
         self.is_filtered
     }
 
@@ -136,9 +145,11 @@ impl ReceiveSocket {
     }
 
     fn set_filter(&self, only: Option<&Wanted>) -> bool {
-        let set = self.socket.attach_filter(&filter(self.listen, only));
-        set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot replace the socket filter"))
-            .is_ok()
+        if let Err(error) = self.socket.attach_filter(&filter(self.listen, only)) {
+            debug!(listen = ?self.listen, %error, "cannot replace the socket filter");
+            return false;
+        }
+        true
     }
 
     /// Sets `SO_RCVBUF`. The kernel enforces a minimum and doubles the value for its bookkeeping.
@@ -159,6 +170,14 @@ impl ReceiveSocket {
 impl AsFd for ReceiveSocket {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
+    }
+}
+
+#[inline]
+fn ipv6_or_unspecified(address: Option<IpAddr>) -> Ipv6Addr {
+    match address {
+        Some(IpAddr::V6(address)) => address,
+        Some(IpAddr::V4(_)) | None => Ipv6Addr::UNSPECIFIED,
     }
 }
 

@@ -22,9 +22,21 @@ pub(super) struct SendIpv4 {
     socket: Socket,
     /// The socket's current `IP_MULTICAST_IF`. Consecutive adverts usually leave by the same interface.
     multicast_interface: Option<IfIndex>,
-    /// The destination of the previous advert, with its socket address cached for reuse.
-    to: (Ipv4Addr, SockAddr),
+    /// The destination of the previous advert.
+    to: Destination,
     packet: Vec<u8>,
+}
+
+/// An IP address with its socket address, which is cached for reuse.
+struct Destination {
+    ip: Ipv4Addr,
+    socket_address: SockAddr,
+}
+
+impl Destination {
+    fn new(ip: Ipv4Addr) -> Self {
+        Self { ip, socket_address: SocketAddrV4::new(ip, 0).into() }
+    }
 }
 
 impl SendIpv4 {
@@ -34,7 +46,12 @@ impl SendIpv4 {
         socket.set_header_included_v4(true)?;
         socket.set_multicast_loop_v4(false)?;
         receive_nothing(&socket)?;
-        Ok(Self { socket, multicast_interface: None, to: address(Ipv4Addr::UNSPECIFIED), packet: Vec::new() })
+        Ok(Self {
+            socket,
+            multicast_interface: None,
+            to: Destination::new(Ipv4Addr::UNSPECIFIED),
+            packet: Vec::new(),
+        })
     }
 
     pub(super) fn send(
@@ -44,20 +61,25 @@ impl SendIpv4 {
         destination: Ipv4Addr,
     ) -> io::Result<()> {
         self.build(transmission, source, destination)?;
-        if self.to.0 != destination {
-            self.to = address(destination);
+        if self.to.ip != destination {
+            self.to = Destination::new(destination);
         }
+
         // A multicast bypasses the routing table, but a unicast peer may be behind a router.
         let flags = if destination.is_multicast() { libc::MSG_DONTROUTE } else { 0 };
         if destination.is_multicast() && self.select_multicast_interface(transmission.interface) {
-            return self.socket.send_to_with_flags(&self.packet, &self.to.1, flags).map(|_| ());
+            return self.socket.send_to_with_flags(&self.packet, &self.to.socket_address, flags).map(|_| ());
         }
+
         let mut control = Control::new();
         if let Some(interface) = transmission.interface {
             control.push(libc::IPPROTO_IP, libc::IP_PKTINFO, &packet_info(interface));
         }
         let parts = [IoSlice::new(&self.packet)];
-        let message = MsgHdr::new().with_addr(&self.to.1).with_buffers(&parts).with_control(control.bytes());
+        let message = MsgHdr::new()
+            .with_addr(&self.to.socket_address)
+            .with_buffers(&parts)
+            .with_control(control.bytes());
         self.socket.sendmsg(&message, flags).map(|_| ())
     }
 
@@ -75,28 +97,25 @@ impl SendIpv4 {
             Authentication::Header(signer) => Some(*signer),
             Authentication::None | Authentication::Pass(_) | Authentication::Trailer(..) => None,
         };
-        let (protocol, headers) = match signer {
-            Some(_) => (authentication_header::PROTOCOL, HEADER + authentication_header::LEN),
-            None => (VRRP as u8, HEADER),
-        };
+        let protocol = if signer.is_some() { authentication_header::PROTOCOL } else { VRRP as u8 };
+        let headers = if signer.is_some() { HEADER + authentication_header::LEN } else { HEADER };
+
         // The IP header need not be cleared, because it is overwritten completely.
         self.packet.truncate(HEADER);
         self.packet.resize(headers, 0);
         let Transmission { advert, authentication, checksum, .. } = transmission;
         advert.encode(authentication, *checksum, from.into(), to.into(), &mut self.packet);
+
         let total = u16::try_from(self.packet.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
         let ttl = transmission.hop_limit.unwrap_or(TTL);
         let header = header(total, transmission.id, ttl, protocol, from, to);
         *self.packet.first_chunk_mut().ok_or(io::ErrorKind::InvalidInput)? = header;
+
         if let Some(signer) = signer {
             signer.fill(&mut self.packet);
         }
         Ok(())
     }
-}
-
-fn address(destination: Ipv4Addr) -> (Ipv4Addr, SockAddr) {
-    (destination, SocketAddrV4::new(destination, 0).into())
 }
 
 /// Builds the IPv4 header as keepalived sends it, without fragmentation flags. The kernel fills in the

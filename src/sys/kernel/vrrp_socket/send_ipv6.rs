@@ -41,12 +41,14 @@ impl SendIpv6 {
         // The encoder computes the checksum, so `IPV6_CHECKSUM` stays unset.
         let Transmission { advert, authentication, checksum, .. } = transmission;
         advert.encode(authentication, *checksum, source.into(), destination.into(), &mut self.message);
+
         let mut control = Control::new();
         control.push(libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, &packet_info(source, transmission.interface));
         if let Some(hop_limit) = transmission.hop_limit {
             let hop_limit = i32::from(hop_limit).to_ne_bytes();
             control.push(libc::IPPROTO_IPV6, libc::IPV6_HOPLIMIT, &hop_limit);
         }
+
         let flags = if destination.is_multicast() { libc::MSG_DONTROUTE } else { 0 };
         let to =
             SockAddr::from(SocketAddrV6::new(destination, 0, 0, scope(destination, transmission.interface)));
@@ -67,5 +69,5 @@ pub(super) fn packet_info(source: Ipv6Addr, interface: Option<IfIndex>) -> [u8; 
 /// The scope ID for `address`: the interface index for link-local and multicast addresses, otherwise 0.
 pub(super) fn scope(address: Ipv6Addr, interface: Option<IfIndex>) -> u32 {
     let on_link = address.is_multicast() || address.is_unicast_link_local();
-    interface.filter(|_| on_link).map_or(0, IfIndex::get)
+    if on_link { interface.map_or(0, IfIndex::get) } else { 0 }
 }

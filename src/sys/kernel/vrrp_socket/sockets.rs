@@ -111,9 +111,11 @@ impl VrrpSockets {
         if self.tokens.contains_key(listen) {
             return Ok(());
         }
+
         let socket = ReceiveSocket::open(*listen)?;
         let token = self.next_token;
         self.epoll.get().add(&socket, EpollEvent::new(EpollFlags::EPOLLIN, token))?;
+
         self.next_token += 1;
         self.sockets.insert(token, socket);
         self.tokens.insert(*listen, token);
@@ -129,8 +131,12 @@ impl VrrpSockets {
 
     /// Sets the buffer size of the receive socket for `listen`, if it is open.
     pub fn set_receive_buffer(&self, listen: &Listen, bytes: u32) -> io::Result<()> {
-        let socket = self.tokens.get(listen).and_then(|token| self.sockets.get(token));
-        socket.map_or(Ok(()), |socket| socket.set_buffer(bytes))
+        if let Some(token) = self.tokens.get(listen)
+            && let Some(socket) = self.sockets.get(token)
+        {
+            socket.set_buffer(bytes)?;
+        }
+        Ok(())
     }
 
     /// Sets the local VRIDs, so that a flood for any other VRID can be filtered. `None` disables filtering, as
@@ -142,7 +148,9 @@ impl VrrpSockets {
 
     fn remove_flood_filters(&mut self) {
         if self.filtered_until.take().is_some() {
-            self.sockets.values_mut().for_each(ReceiveSocket::remove_flood_filter);
+            for socket in self.sockets.values_mut() {
+                socket.remove_flood_filter();
+            }
         }
     }
 
@@ -181,15 +189,18 @@ impl VrrpSockets {
                     return Some(received);
                 }
             }
+
             if self.burst_reads > 0 {
                 self.burst_reads -= 1;
                 if let Some(received) = self.receive_from(self.events[0].data()) {
                     return Some(received);
                 }
             }
+
             if self.filtered_until.is_some_and(|until| until <= clock::now()) {
                 self.remove_flood_filters();
             }
+
             let count = self.poll();
             // A single advert is more common than a burst, so reading ahead starts only with the second packet.
             self.burst_reads = if count == 1 && self.unread.end == 1 { BURST_READS } else { 0 };
@@ -203,8 +214,13 @@ impl VrrpSockets {
 
     /// Fills `events` with the ready sockets without blocking, and returns their number.
     fn poll(&mut self) -> usize {
-        let count = self.epoll.get().wait(&mut self.events, EpollTimeout::ZERO);
-        count.inspect_err(|error| debug!(%error, "cannot poll the advert sockets")).unwrap_or(0)
+        match self.epoll.get().wait(&mut self.events, EpollTimeout::ZERO) {
+            Ok(count) => count,
+            Err(error) => {
+                debug!(%error, "cannot poll the advert sockets");
+                0
+            }
+        }
     }
 
     /// Reads one packet from a socket. Returns `None` if it is empty or on an error, after which the next read may succeed.

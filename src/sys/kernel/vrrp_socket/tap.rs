@@ -60,17 +60,14 @@ impl AdvertTap {
         if taps == self.taps {
             return Ok(());
         }
-        let is_served = |tap: &Tap| {
-            self.socket
-                .as_ref()
-                .is_some_and(|open| open.interface.is_none() || open.interface == tap.interface)
-        };
-        if !taps.iter().all(is_served) {
+
+        if !taps.iter().all(|tap| self.can_capture(tap)) {
             let first = taps[0].interface;
-            let only =
-                first.filter(|_| self.socket.is_none() && taps.iter().all(|tap| tap.interface == first));
-            self.replace_socket(TapSocket::open(only)?)?;
+            let is_one_enough = self.socket.is_none() && taps.iter().all(|tap| tap.interface == first);
+            let interface = if is_one_enough { first } else { None };
+            self.replace_socket(TapSocket::open(interface)?)?;
         }
+
         if let Some(open) = &self.socket {
             open.select(&taps)?;
         }
@@ -78,11 +75,20 @@ impl AdvertTap {
         Ok(())
     }
 
+    /// Whether a socket is open that receives from the interface of `tap`.
+    fn can_capture(&self, tap: &Tap) -> bool {
+        let Some(open) = &self.socket else { return false };
+        open.interface.is_none() || open.interface == tap.interface
+    }
+
     fn replace_socket(&mut self, socket: TapSocket) -> io::Result<()> {
         self.buffer.resize(BUFFER_SIZE, 0);
         self.taps.clear();
         self._replaced = self.socket.replace(socket);
-        self._replaced.as_ref().map_or(Ok(()), |old| old.select(&[]))
+        if let Some(old) = &self._replaced {
+            old.select(&[])?;
+        }
+        Ok(())
     }
 
     /// Waits until [`Self::try_receive`] may return a packet. Cancel-safe.
@@ -105,8 +111,9 @@ impl AdvertTap {
             self.packets += 1;
             match recvfrom::<LinkAddr>(open.socket.get().as_raw_fd(), &mut self.buffer) {
                 Ok((length, from)) => {
-                    if let Some(interface) =
-                        from.and_then(|from| IfIndex::new(u32::try_from(from.ifindex()).ok()?))
+                    if let Some(from) = from
+                        && let Ok(index) = u32::try_from(from.ifindex())
+                        && let Some(interface) = IfIndex::new(index)
                     {
                         return Some((interface, self.buffer.get(..length)?));
                     }
@@ -119,6 +126,7 @@ impl AdvertTap {
                 Err(error) => debug!(%error, "cannot read from the packet socket for adverts"),
             }
         }
+
         self.packets = 0;
         self.paused_until = Some(now() + READ_PAUSE);
         None
@@ -136,7 +144,8 @@ impl TapSocket {
     }
 
     fn select(&self, taps: &[Tap]) -> io::Result<()> {
-        let (socket, bytes) = (self.socket.get(), packets_per_pause(taps) * BYTES_PER_PACKET);
+        let socket = self.socket.get();
+        let bytes = packets_per_pause(taps) * BYTES_PER_PACKET;
         // Exceeding `net.core.rmem_max` takes CAP_NET_ADMIN in the initial user namespace.
         if setsockopt(socket, sockopt::RcvBufForce, &bytes).is_err() {
             setsockopt(socket, sockopt::RcvBuf, &bytes)?;

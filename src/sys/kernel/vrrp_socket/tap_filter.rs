@@ -33,14 +33,22 @@ pub(super) fn filter(taps: &[Tap]) -> Vec<SockFilter> {
     if taps.is_empty() {
         return vec![DROP];
     }
-    let keys = |has_interface| {
-        taps.iter().filter(|tap| tap.interface.is_some() == has_interface).map(key).collect::<Vec<_>>()
-    };
+
+    let mut on_any_interface = Vec::new();
+    let mut on_one_interface = Vec::new();
+    for tap in taps {
+        if tap.interface.is_some() {
+            on_one_interface.push(key(tap));
+        } else {
+            on_any_interface.push(key(tap));
+        }
+    }
+
     let mut program = drop_other_packets();
     program.push(step(COPY_FROM_X, 0));
-    program.extend(pass_any_of(keys(false), MAX_RANGES));
+    program.extend(pass_any_of(on_any_interface, MAX_RANGES));
     program.extend([load_metadata(libc::SKF_AD_IFINDEX), step(SHIFT_LEFT, INTERFACE_SHIFT), step(OR_X, 0)]);
-    program.extend(pass_any_of(keys(true), MAX_RANGES));
+    program.extend(pass_any_of(on_one_interface, MAX_RANGES));
     program.push(DROP);
     program
 }

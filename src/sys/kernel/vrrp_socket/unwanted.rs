@@ -54,10 +54,14 @@ impl FloodDetector {
     #[inline]
     pub(super) fn sample_checksum<'a>(&mut self, packet: impl FnOnce() -> Received<'a>) -> u32 {
         self.unsampled = (self.unsampled + 1) % SAMPLE;
-        let is_one = |packet: Received<'_>| {
-            verifies_checksums(packet.listen) && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram))
-        };
-        if self.unsampled == 0 && is_one(packet()) { SAMPLE } else { 0 }
+        if self.unsampled != 0 {
+            return 0;
+        }
+
+        let packet = packet();
+        let is_corrupt = verifies_checksums(packet.listen)
+            && packet.datagram().is_ok_and(|datagram| is_garbled(&datagram));
+        if is_corrupt { SAMPLE } else { 0 }
     }
 
     /// Counts `more` VRRP packets with an unknown VRID or bad checksum. Returns whether they now amount to a flood.
@@ -66,6 +70,7 @@ impl FloodDetector {
             self.since = now;
             self.count = 0;
         }
+
         self.count += more;
         let is_flood = self.count >= FLOOD_THRESHOLD;
         // Restart the count, so that a filter that the kernel rejects is not retried for every packet.
@@ -84,8 +89,11 @@ pub(super) fn verifies_checksums(listen: Listen) -> bool {
 /// Reads the VRID of a packet as the socket filter would. Returns `None` behind an authentication header,
 /// which the filter does not parse.
 pub(super) fn vrid(listen: Listen, packet: &[u8]) -> Option<u8> {
+    if listen.uses_ah {
+        return None;
+    }
+
     let header = match listen.family {
-        _ if listen.uses_ah => return None,
         Family::V4 => usize::from(packet.first()? & 0xf) * 4,
         Family::V6 => 0,
     };
