@@ -25,7 +25,6 @@ pub use api::{
     ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason, matches_server_name,
 };
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
-pub use privacy::redacted;
 pub use server::{
     COMMAND_SOCKET, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery, answer_handover_query,
     answer_reload_query, confirmed_outcome_of, handed_over, named_peers, outcome_of, read_command, serve,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use vrrpd_model::config::MetricNames;
+use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{CommandInfo, Engine, TakeoverStatus};
 use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
@@ -55,7 +56,7 @@ fn healthy(state: ServiceState) -> ServiceStatus {
 }
 
 fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
-    let exit_reason = Some(reason.to_owned());
+    let exit_reason = Some(Secret::new(reason));
     let failure = Failure { task, cause: FailureCause::ExitStatus(1), exit_reason, at: Instant::ZERO };
     ServiceStatus { is_failed: true, failure_count: 3, last_failure: Some(failure), ..healthy(state) }
 }
@@ -63,14 +64,14 @@ fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
 #[test]
 fn every_output_shows_state_failure_count_and_exit_reason() {
     let cache = cache(failed(ServiceState::Failed, Task::Start, "no disk"));
-    let node = cache.node(None).unwrap();
+    let node = Audience::Trusted.view(cache.node(None).unwrap());
     let table = text::table(&node, Utc::now(), text::Style::PLAIN);
     let rows: Vec<&str> = table.lines().filter(|line| line.starts_with("db ")).collect();
     let [row] = rows[..] else { panic!("{table}") };
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::explanation(&explain(&cache, Some("wan")), Utc::now(), text::Style::PLAIN);
+    let why = text::explanation(&cache.explain(Some("wan"), node.clone()), Utc::now(), text::Style::PLAIN);
     assert!(why.contains(row), "{why}");
 
     let json = serde_json::to_value(&node).unwrap();
@@ -98,15 +99,26 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
 }
 
 #[test]
+fn a_reply_has_no_exit_reason_until_it_is_revealed() {
+    let node = cache(failed(ServiceState::Failed, Task::Start, "hunter2")).node(None).unwrap();
+    let shown = format!("{node:?} {}", serde_json::to_string(&node).unwrap());
+    assert!(shown.contains("status 1 (output hidden") && !shown.contains("hunter2"), "{shown}");
+}
+
+#[test]
 fn an_exit_reason_cannot_break_out_of_any_output() {
     let reason = "<b>\"} 1\nOK|x=1\r\x1b[2J\u{9b}\u{202e}";
     let cache = cache(failed(ServiceState::Failed, Task::Start, reason));
-    let node = cache.node(None).unwrap();
+    let node = Audience::Trusted.view(cache.node(None).unwrap());
     let page = web::document(&cache, Audience::Trusted, true, Utc::now());
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::render(&cache, Audience::Trusted, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::explanation(&explain(&cache, Some("web")), Utc::now(), text::Style::PLAIN);
+    let why = text::explanation(
+        &Audience::Trusted.view(explain(&cache, Some("web"))),
+        Utc::now(),
+        text::Style::PLAIN,
+    );
     let json = serde_json::to_string(&node).unwrap();
     for output in [page, metrics, why, json, text::table(&node, Utc::now(), text::Style::PLAIN)] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");

@@ -226,7 +226,8 @@ fn exit_status(outcome: &Outcome) -> String {
         Outcome::CommandNotFound => "0".to_owned(),
         Outcome::Failed(reason) => {
             // The script's output follows the colon, and `umask` can make a dump readable by all users.
-            let end = reason.split_once(": ").map_or(reason.as_str(), |(end, _)| end);
+            let reason = reason.reveal();
+            let end = reason.split_once(": ").map_or(reason, |(end, _)| end);
             end.strip_prefix("exited with status ").unwrap_or(end).to_owned()
         }
         Outcome::Unknown(reason) => reason.clone(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Local, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::CommandInfo;
 use vrrpd_proto::vrrp::State;
@@ -92,6 +93,12 @@ pub struct Change {
     /// Whether the change happened before the daemon was last started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_run: bool,
+    /// `detail` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_detail: Option<Secret>,
+    /// `cause` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_cause: Option<Secret>,
 }
 
 /// An administrative state that an operator has set: an instance in maintenance, an instance that stays

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Secret;
 use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 
 use super::common::{Timestamp, WallClock};
@@ -49,6 +50,9 @@ pub struct Problem {
     pub since: Timestamp,
     /// What is wrong, in one line that names the object.
     pub cause: String,
+    /// `cause` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_cause: Option<Secret>,
     /// What the operator should do.
     pub remedy: String,
 }
@@ -124,6 +128,7 @@ impl Problem {
             affects: Vec::new(),
             since,
             cause,
+            full_cause: None,
             remedy: remedy(code, kind, name),
         }
     }
@@ -134,6 +139,7 @@ impl Problem {
         Self {
             severity: problem.severity(),
             affects: problem.affects().to_vec(),
+            full_cause: problem.description().full(),
             remedy: problem.special_remedy().map_or(usual.remedy, str::to_owned),
             ..usual
         }

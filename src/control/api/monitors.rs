@@ -1,6 +1,7 @@
 //! The JSON types for what instances track: health checks, files, processes and BFD sessions.
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Secret;
 
 use super::bfd::BfdSession;
 use super::common::Timestamp;
@@ -39,9 +40,18 @@ pub struct Check {
     pub exit_status: Option<i32>,
     /// How the script last ended, such as `exited with status 1`, why a probe failed, or why the check is disabled.
     pub detail: String,
-    /// The standard error of the last run, truncated and with control characters escaped. Empty for an unprivileged
-    /// client.
+    /// The standard error of the last run, truncated and with control characters escaped. An unprivileged client
+    /// gets only vrrpd's own reason why the check could not run.
     pub output: String,
+    /// `probes` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_probes: Vec<Option<Secret>>,
+    /// `detail` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_detail: Option<Secret>,
+    /// `output` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_output: Option<Secret>,
 }
 
 /// The status of a `track_file`.

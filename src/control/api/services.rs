@@ -2,7 +2,7 @@
 //! rendered from these types too.
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::text::visible;
+use vrrpd_model::text::{Secret, visible};
 use vrrpd_proto::engine::{CommandInfo, TakeoverStatus};
 use vrrpd_proto::takeover::services::{self, FailureCause, ServiceState, ServiceStatus};
 
@@ -73,6 +73,12 @@ pub struct Failure {
     pub exit_reason: Option<String>,
     /// The failed resource agent call in one line: its action, result and exit reason.
     pub detail: String,
+    /// `exit_reason` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_exit_reason: Option<Secret>,
+    /// `detail` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_detail: Option<Secret>,
 }
 
 /// The penalty after a service failure, during which the node lowers its VRRP priority so that another node
@@ -128,6 +134,7 @@ impl Service {
 
 impl Failure {
     fn of(failure: &services::Failure, clock: WallClock) -> Self {
+        let detail = failure.describe().map(|text| visible(text).into_owned());
         Self {
             at: clock.at(failure.at),
             action: failure.task.to_string(),
@@ -135,8 +142,13 @@ impl Failure {
                 FailureCause::ExitStatus(status) => Some(status),
                 FailureCause::Signal(_) | FailureCause::Timeout | FailureCause::NotStarted => None,
             },
-            exit_reason: failure.exit_reason.as_deref().map(|reason| visible(reason).into_owned()),
-            detail: visible(&failure.to_string()).into_owned(),
+            exit_reason: None,
+            detail: detail.to_string(),
+            full_exit_reason: failure
+                .exit_reason
+                .as_ref()
+                .map(|reason| Secret::new(visible(reason.reveal()))),
+            full_detail: detail.full(),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The JSON types for virtual servers and real servers.
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Secret;
 
 use super::common::{BfdProblem, Change, Timestamp};
 use super::health::Health;
@@ -123,6 +124,9 @@ pub struct CheckResult {
     /// Why the health check failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
+    /// `detail` for trusted clients, where it differs.
+    #[serde(skip)]
+    pub(crate) full_detail: Option<Secret>,
 }
 
 /// The reply to `vrrpd why` for a virtual server.

@@ -3,8 +3,9 @@
 use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::GlobalDefs;
+use vrrpd_model::text::Redacted;
 
-use super::redact::Redact;
+use super::reveal::Reveal;
 
 /// The receiver of a reply.
 #[derive(Debug)]
@@ -54,10 +55,18 @@ impl OutputPolicy {
 }
 
 impl Audience {
-    /// Returns `value` without the parts that this audience may not see.
-    pub(crate) fn view<T: Redact>(self, mut value: T) -> T {
-        if self == Self::Public {
-            value.redact();
+    /// Returns the form of `text` that this audience may see.
+    pub(crate) fn text(self, text: &Redacted) -> &str {
+        match self {
+            Self::Public => text,
+            Self::Trusted => text.reveal(),
+        }
+    }
+
+    /// Returns `value` with its secrets, if this audience may see them.
+    pub(crate) fn view<T: Reveal>(self, mut value: T) -> T {
+        if self == Self::Trusted {
+            value.reveal();
         }
         value
     }

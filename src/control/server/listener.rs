@@ -21,7 +21,7 @@ use super::poll::Needs;
 use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
-use crate::privacy::{Client, Redact};
+use crate::privacy::{Client, Reveal};
 use crate::{metrics, web};
 
 /// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
@@ -238,12 +238,12 @@ async fn nodes_response(service: &ControlService) -> Response {
     http::json(200, &*cluster)
 }
 
-/// Returns the part of `reply` that `client` may see. A reload can change that during a long-lived request.
-fn view<T: Redact>(service: &ControlService, client: &Client, reply: T) -> T {
+/// Adds the secrets to `reply` if `client` may see them. A reload can change that during a long-lived request.
+fn view<T: Reveal>(service: &ControlService, client: &Client, reply: T) -> T {
     service.cache().audience(client).view(reply)
 }
 
-async fn json_response<T: serde::Serialize + Redact>(
+async fn json_response<T: serde::Serialize + Reveal>(
     service: &ControlService,
     client: &Client,
     name: Option<&str>,

@@ -250,7 +250,8 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::NotStarted(Some(FailedService { service, failure })) => {
             format!(
-                "{name} became MASTER here, but service {service} failed to start ({failure}); check `vrrpd status`"
+                "{name} became MASTER here, but service {service} failed to start ({}); check `vrrpd status`",
+                failure.describe().reveal()
             )
         }
         TargetOutcome::NotStarted(None) => {
@@ -392,7 +393,9 @@ fn abort_text(abort: &Abort, peer: &str) -> String {
 
 fn stop_error_text(error: Option<&FailedService>) -> String {
     match error {
-        Some(FailedService { service, failure }) => format!("service {service} failed to stop ({failure})"),
+        Some(FailedService { service, failure }) => {
+            format!("service {service} failed to stop ({})", failure.describe().reveal())
+        }
         None => "a service that is no longer configured failed to stop".to_owned(),
     }
 }
@@ -447,7 +450,7 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
         }
         ServiceOutcome::Failed(other, failure) => {
             let risk = if failure.task == Task::Stop { " and may still run here" } else { "" };
-            failed(format!("service {other} failed{risk} ({})", visible(&failure.to_string())))
+            failed(format!("service {other} failed{risk} ({})", visible(failure.describe().reveal())))
         }
         ServiceOutcome::Interrupted => failed("this node is giving up the VIP".to_owned()),
         ServiceOutcome::Removed => failed("a reload has removed it".to_owned()),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::vrrp::{Reason, State};
 
@@ -28,7 +29,7 @@ pub struct History {
     /// The serialized VRRP state changes, oldest first. Each is followed by the index of its cause in `causes`.
     packed: Vec<u8>,
     /// The root causes. They are stored separately, because one check can be the cause for thousands of instances.
-    causes: Vec<Arc<str>>,
+    causes: Vec<Redacted>,
     /// The total length of `causes`, in bytes.
     cause_bytes: usize,
     /// How many state changes were dropped from the history, for each instance, state and reason. These
@@ -118,11 +119,11 @@ impl History {
     }
 
     fn append<'a>(&mut self, changes: impl IntoIterator<Item = &'a InstanceTransition>) {
-        let mut indexes: HashMap<&str, usize> = HashMap::new();
+        let mut indexes: HashMap<&Redacted, usize> = HashMap::new();
         for change in changes {
             let cause = change.cause.as_ref().map(|cause| {
                 *indexes.entry(cause).or_insert_with(|| {
-                    self.cause_bytes += cause.len();
+                    self.cause_bytes += cause.size();
                     self.causes.push(cause.clone());
                     self.causes.len() - 1
                 })
@@ -157,8 +158,8 @@ impl History {
                 *seen += 1;
                 bytes_left -= size;
                 if let Some(cause) = change.cause.clone().filter(|cause| !causes.contains(cause)) {
-                    if cause.len() <= cause_bytes_left {
-                        cause_bytes_left -= cause.len();
+                    if cause.size() <= cause_bytes_left {
+                        cause_bytes_left -= cause.size();
                         causes.insert(cause);
                     } else {
                         change.cause = None;
@@ -247,7 +248,7 @@ mod tests {
     fn thousands_of_instances_keep_a_long_cause_that_they_share() {
         let mut history = History::default();
         for at in 0..4 {
-            let cause = Some(Arc::from(format!("{at}").repeat(600)));
+            let cause = Some(Redacted::from(format!("{at}").repeat(600)));
             let failed =
                 |index| InstanceTransition { cause: cause.clone(), ..change(&format!("VI_{index}"), at) };
             let all: Vec<InstanceTransition> = (0..4000).map(failed).collect();

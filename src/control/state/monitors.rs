@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use vrrpd_model::text::Redacted;
 use vrrpd_proto::track::RunResult;
 
 use super::cache::StateCache;
@@ -67,17 +68,23 @@ fn check(script: &TrackScriptStatus, clock: WallClock) -> Check {
     // The last run of a failing check may be a success that counts toward `rise`.
     let failure = script.last_failure.as_ref().filter(|_| state == "failing");
     let run = failure.or(script.last_result.as_ref());
-    let disabled = script.disabled.clone().filter(|_| state == "disabled");
-    let (end, output) = run.map(RunResult::parts).unwrap_or_default();
+    let (detail, output) = match &script.disabled {
+        Some(reason) if state == "disabled" => (reason.clone(), None),
+        _ => run.map(RunResult::parts).unwrap_or_default(),
+    };
+
     Check {
         name: script.name.clone(),
-        probes: script.probes.clone(),
+        probes: script.probes.iter().map(ToString::to_string).collect(),
         state: state.to_owned(),
         in_effect: script.is_effective && script.disabled.is_none(),
         since: script.since.map(|since| clock.at(since)),
         at: run.map(|run| clock.at(run.at)),
         exit_status: run.and_then(|run| run.exit_status()),
-        output: output.filter(|_| disabled.is_none()).unwrap_or_default().to_owned(),
-        detail: disabled.unwrap_or(end),
+        detail: detail.to_string(),
+        output: output.map(ToString::to_string).unwrap_or_default(),
+        full_probes: script.probes.iter().map(Redacted::full).collect(),
+        full_detail: detail.full(),
+        full_output: output.and_then(Redacted::full),
     }
 }

@@ -58,7 +58,7 @@ mod tests {
             from: ServerState::Up,
             to: ServerState::Down,
             cause: Cause::Quorum,
-            detail: String::new(),
+            detail: "".into(),
         };
         ServerRecord { transition, earlier_run: None }
     }

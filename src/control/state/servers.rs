@@ -152,9 +152,11 @@ pub(crate) fn server_change(transition: &ServerTransition, clock: WallClock) -> 
         from: Some(transition.from.as_str().to_owned()),
         to: transition.to.as_str().to_owned(),
         reason: transition.cause.as_str().to_owned(),
-        detail: transition.detail.clone(),
+        detail: transition.detail.to_string(),
         cause: None,
         earlier_run: false,
+        full_detail: transition.detail.full(),
+        full_cause: None,
     }
 }
 
@@ -229,7 +231,8 @@ fn check_to_api(check: &CheckStatus, clock: WallClock) -> CheckResult {
         unproven: check.is_unproven,
         result: result.to_owned(),
         at: last.and_then(|last| last.at).map(|at| clock.at(at)),
-        detail: last.map_or_else(String::new, |last| last.reason.clone()),
+        detail: last.map_or_else(String::new, |last| last.reason.to_string()),
+        full_detail: last.and_then(|last| last.reason.full()),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::text;
 const CLOCK: WallClock = WallClock(std::time::Duration::ZERO);
 
 fn real(name: &str, is_up: bool, reason: &str) -> StatusItem {
-    let last = LastResult { at: Some(at(1000)), passed: Some(is_up), reason: reason.to_owned() };
+    let last = LastResult { at: Some(at(1000)), passed: Some(is_up), reason: reason.into() };
     let check = CheckStatus {
         keyword: "TCP_CHECK".to_owned(),
         target: name.to_owned(),
@@ -163,7 +163,7 @@ fn why_explains_the_state_of_a_virtual_server() {
             from: ServerState::Up,
             to: ServerState::Down,
             cause,
-            detail: detail.to_owned(),
+            detail: detail.into(),
         })
     };
     let servers = servers(vec![

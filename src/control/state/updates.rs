@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::track::RunResult;
@@ -28,7 +29,7 @@ pub struct InstanceTransition {
     pub reason: Reason,
     /// The root cause, bounded and escaped.
     #[serde(default)]
-    pub cause: Option<Arc<str>>,
+    pub cause: Option<Redacted>,
     /// Set for a change in an earlier run of the daemon: its time since the Unix epoch. `at` may then belong to another
     /// boot. Such a change is only displayed.
     #[serde(default)]
@@ -53,6 +54,8 @@ impl InstanceTransition {
             detail: self.reason.to_string(),
             cause: self.cause.as_deref().map(str::to_owned),
             earlier_run: self.earlier_run.is_some(),
+            full_detail: None,
+            full_cause: self.cause.as_ref().and_then(Redacted::full),
         }
     }
 }
@@ -121,7 +124,7 @@ pub struct TrackScriptStatus {
     /// Whether the track script succeeds, or `None` before its first result.
     pub passes: Option<bool>,
     /// The probes that run instead of a script, without their options.
-    pub probes: Vec<String>,
+    pub probes: Vec<Redacted>,
     /// Whether the track script's result affects the instances. Some scripts take effect only after their
     /// first success.
     pub is_effective: bool,
@@ -134,7 +137,7 @@ pub struct TrackScriptStatus {
     /// counts toward `rise`.
     pub last_failure: Option<RunResult>,
     /// Why the script has no effect on its instances. Bounded and escaped.
-    pub disabled: Option<String>,
+    pub disabled: Option<Redacted>,
     /// The instances that track the script. A script that no instance tracks never runs.
     pub instances: Vec<String>,
 }

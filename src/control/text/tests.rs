@@ -87,7 +87,7 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
     let mut cache = cache(vec![failed_check("haproxy").with_remedy("Repair the service.")]);
     let check = TrackScriptStatus {
         name: "haproxy".to_owned(),
-        probes: vec!["http://127.0.0.1:8080/health".to_owned()],
+        probes: vec!["http://127.0.0.1:8080/health".into()],
         passes: Some(false),
         is_effective: true,
         since: Some(at(59)),
@@ -110,7 +110,7 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
 #[test]
 fn a_check_whose_entries_are_all_ignored_is_listed_once() {
     let unused = |name: &str| TrackScriptStatus { name: name.to_owned(), ..TrackScriptStatus::default() };
-    let omitted = TrackScriptStatus { disabled: Some("it has a weight".to_owned()), ..unused("weighted") };
+    let omitted = TrackScriptStatus { disabled: Some("it has a weight".into()), ..unused("weighted") };
     let mut cache = cache(Vec::new());
     cache.set_global_status(GlobalStatus {
         scripts: vec![unused("spare"), unused("weighted")],

@@ -149,6 +149,8 @@ mod tests {
             reason: "fault".to_owned(),
             detail: format!("<{hours_ago}>"),
             cause: None,
+            full_detail: None,
+            full_cause: None,
             earlier_run: false,
         }
     }

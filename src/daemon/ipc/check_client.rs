@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Probe, Scheduling, TlsClient};
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::{Redacted, visible_within};
 use vrrpd_proto::balancer::{Outcome, ServerProbe};
 use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TlsFiles, Vips};
 
@@ -50,7 +50,7 @@ pub(crate) enum Job {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RunOutcome {
     Passed,
-    Failed(String),
+    Failed(Redacted),
     /// A local error prevented the run, so the state of the server is unknown.
     Unknown(String),
 }
@@ -62,11 +62,11 @@ impl RunOutcome {
             Job::RealServer(_) => MAX_REASON_LEN,
             Job::Script(..) => ProbeFailure::MAX_LEN,
         };
-        let sanitize = |reason: String| visible_within(&reason, limit - "...".len());
+        let sanitize = |reason: &str| visible_within(reason, limit - "...".len());
         match self {
             Self::Passed => Self::Passed,
-            Self::Failed(reason) => Self::Failed(sanitize(reason)),
-            Self::Unknown(reason) => Self::Unknown(sanitize(reason)),
+            Self::Failed(reason) => Self::Failed(reason.map(sanitize)),
+            Self::Unknown(reason) => Self::Unknown(sanitize(&reason)),
         }
     }
 }

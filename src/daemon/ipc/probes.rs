@@ -9,7 +9,6 @@ use std::os::unix::net::UnixDatagram;
 
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{Model, VrrpScript};
-use vrrpd_model::text::visible_within;
 use vrrpd_model::units::stable_hash;
 use vrrpd_proto::track::{ProbeKey, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
@@ -19,8 +18,8 @@ use super::subscriber::Subscriber;
 
 /// Maximum number of results in one datagram, which the VRRP process handles without sending an advert in between.
 pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
-/// Upper limit of the bytes that one result takes in a datagram.
-const BYTES_PER_RESULT: usize = ProbeFailure::MAX_LEN + 64;
+/// Upper limit of the bytes that one result takes in a datagram, with both forms of its text.
+const BYTES_PER_RESULT: usize = 2 * ProbeFailure::MAX_LEN + 64;
 
 /// The result of one run of a check's probes.
 pub(crate) type ProbeResult = (ProbeKey, RunResult);
@@ -63,7 +62,7 @@ impl ResultListener {
 
 /// Rebuilds a result that an unprivileged process has sent: it is not from the future, and its text is bounded and escaped.
 fn sanitized(result: &RunResult) -> RunResult {
-    let cause = || visible_within(result.output.as_deref().unwrap_or_default(), ProbeFailure::MAX_LEN).into();
+    let cause = || result.output.clone().unwrap_or_default().visible_within(ProbeFailure::MAX_LEN);
     RunResult::of_probes(result.at.min(kernel::now()), (!result.is_success()).then(cause))
 }
 

@@ -7,12 +7,12 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use super::virtual_server::DnsType;
-use crate::text::visible;
+use crate::text::{Redacted, visible};
 use crate::units::IfName;
 
 /// One `probe` line.
 ///
-/// It is displayed without the options of a URL, as in `http://127.0.0.1:8080/health` or `tcp 127.0.0.1:80`.
+/// It is displayed without the query and options of a URL, as in `http://127.0.0.1:8080/health` or `tcp 127.0.0.1:80`.
 /// [`Probe::line`] includes them. Both forms are escaped for logs and terminals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Probe {
@@ -105,18 +105,41 @@ impl Probe {
         self.hosts().iter().filter_map(ProbeHost::zone).chain(device)
     }
 
-    /// Formats the probe with all its options, as the arguments of a `probe` line.
-    pub fn line(&self) -> String {
+    /// Formats the probe without its options. The query of a URL is secret.
+    pub fn name(&self) -> Redacted {
+        let public = self.to_string();
         match self {
-            Self::Http(http) => format!("{http}{}", visible(&http.options())),
-            _ => self.to_string(),
+            Self::Http(http) => {
+                Redacted::new(&public, &format!("{public}{}", visible(http.path_and_query().1)))
+            }
+            _ => public.into(),
         }
     }
 
-    /// Formats all probes of a check as one line, for the places that show a script's command.
+    /// Formats the probe with its query and all its options, as the arguments of a `probe` line.
+    pub fn line(&self) -> String {
+        self.redacted_line().reveal().to_owned()
+    }
+
+    fn redacted_line(&self) -> Redacted {
+        match self {
+            Self::Http(http) => self.name().map(|url| format!("{url}{}", visible(&http.options()))),
+            _ => self.name(),
+        }
+    }
+
+    /// Formats all probes of a check as one line with their queries, for the dumps that show a script's command.
     pub fn summary(probes: &[Self]) -> String {
-        let lines: Vec<String> = probes.iter().map(|probe| format!("probe {}", probe.line())).collect();
-        lines.join("; ")
+        Self::redacted_summary(probes).reveal().to_owned()
+    }
+
+    /// Like [`Self::summary`], with the queries marked as secret.
+    pub fn redacted_summary(probes: &[Self]) -> Redacted {
+        let mut lines = Vec::new();
+        for probe in probes {
+            lines.push(probe.redacted_line().map(|line| format!("probe {line}")));
+        }
+        Redacted::join(&lines, "; ")
     }
 }
 
@@ -157,6 +180,11 @@ impl HttpProbe {
     /// Returns the port of a URL that names none.
     pub const fn default_port(tls: bool) -> u16 {
         if tls { 443 } else { 80 }
+    }
+
+    /// Splits `path` before its `?`.
+    fn path_and_query(&self) -> (&str, &str) {
+        self.path.split_at(self.path.find('?').unwrap_or(self.path.len()))
     }
 
     /// Formats the options that differ from their defaults, each with a leading space.
@@ -214,7 +242,7 @@ impl fmt::Display for HttpProbe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.tls { "https://" } else { "http://" })?;
         self.endpoint.write(f, Some(Self::default_port(self.tls)))?;
-        f.write_str(&visible(&self.path))
+        f.write_str(&visible(self.path_and_query().0))
     }
 }
 

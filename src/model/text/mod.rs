@@ -1,11 +1,16 @@
-//! Helpers for messages that quote user input: escaping, durations and "did you mean" suggestions.
+//! Helpers for messages that quote user input: escaping, secrets, durations and "did you mean" suggestions.
 
 mod program;
+mod redacted;
 mod seconds;
+mod secret;
 mod suggest;
+mod unmarked;
 mod visible;
 
 pub use program::may_contain_arguments;
+pub use redacted::Redacted;
 pub use seconds::seconds;
+pub use secret::Secret;
 pub use suggest::nearest;
 pub use visible::{visible, visible_path, visible_within};

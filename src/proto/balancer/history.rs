@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 /// Maximum number of real server and quorum state changes that are kept per virtual server, and in total.
@@ -21,7 +22,7 @@ pub struct ServerTransition {
     pub to: ServerState,
     pub cause: Cause,
     /// Details of the state change for operators, such as the failed health check or the remaining weight.
-    pub detail: String,
+    pub detail: Redacted,
 }
 
 /// The state of a real server or a quorum, as shown to operators.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_model::config::virtual_server::{DnsType, HttpProtocol, Url};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::IfName;
 
 /// Identifies a health check. An ID is not reused after a reload has removed its check.
@@ -108,7 +109,7 @@ pub enum Outcome {
     /// does not prove that the script works.
     CommandNotFound,
     /// The real server failed the probe, with the reason for the log.
-    Failed(String),
+    Failed(Redacted),
     /// A local error prevented the probe, so the state of the real server is unknown.
     Unknown(String),
 }

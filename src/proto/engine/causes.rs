@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::VrrpInstance;
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Instant, Weight};
 
 use super::assess::{self, HostView};
@@ -40,10 +40,10 @@ pub(super) struct Causes {
     /// The failures for which each instance is in FAULT, or has lost the election.
     failures: FxHashMap<InstanceId, Box<[Fault]>>,
     /// The last change of a sync group member that the other members follow: its time, group and description.
-    leader: Option<(Instant, Arc<str>, String)>,
+    leader: Option<(Instant, Arc<str>, Redacted)>,
     /// The previous cause, before and after escaping. Thousands of instances may change for the same one, and then
     /// share it.
-    previous: Option<(String, Arc<str>)>,
+    previous: Option<(Redacted, Redacted)>,
 }
 
 impl Causes {
@@ -61,7 +61,7 @@ impl Causes {
 
     /// Returns the cause of the state change that an instance has just made, as one bounded and escaped line. Returns
     /// `None` if the [`Reason`] says all that this node knows.
-    pub(super) fn describe(&mut self, now: Instant, of: &Circumstances<'_>) -> Option<Arc<str>> {
+    pub(super) fn describe(&mut self, now: Instant, of: &Circumstances<'_>) -> Option<Redacted> {
         let reason = of.instance.election().reason();
         let before = self.failures.remove(&of.id).unwrap_or_default();
         let follows_group = reason == Reason::Group
@@ -75,20 +75,20 @@ impl Causes {
         }
         self.previous.take_if(|(previous, _)| *previous != text);
         let (_, cause) = self.previous.get_or_insert_with(|| {
-            let cause = visible_within(&text, MAX_CAUSE_LEN).into();
+            let cause = text.visible_within(MAX_CAUSE_LEN);
             (text, cause)
         });
         Some(cause.clone())
     }
 
-    fn leader_of(&self, now: Instant, of: &Circumstances<'_>) -> String {
+    fn leader_of(&self, now: Instant, of: &Circumstances<'_>) -> Redacted {
         let leader =
             self.leader.as_ref().filter(|(at, group, _)| *at == now && of.group.as_ref() == Some(group));
         leader.map(|(.., text)| text.clone()).unwrap_or_default()
     }
 
     /// `before` are the failures that were recorded for the instance's previous state.
-    fn own_cause(&mut self, of: &Circumstances<'_>, before: &[Fault]) -> String {
+    fn own_cause(&mut self, of: &Circumstances<'_>, before: &[Fault]) -> Redacted {
         match of.instance.election().reason() {
             Reason::Fault => describe_faults(of),
             Reason::Recovered => join(before.iter().map(|fault| describe_recovery(fault, &of.host))),
@@ -111,12 +111,12 @@ impl Causes {
                 of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
             }
             Reason::Services if of.instance.election().reported_state() == State::Master => {
-                "the services are running again".to_owned()
+                "the services are running again".into()
             }
             Reason::Services => describe_service_stop(of),
             Reason::Lease => match of.takeover.and_then(TakeoverEntry::etcd_error) {
-                Some((_, error)) => format!("the etcd lease could not be renewed: {error}"),
-                None => "the etcd lease was not renewed in time, or etcd revoked it".to_owned(),
+                Some((_, error)) => format!("the etcd lease could not be renewed: {error}").into(),
+                None => "the etcd lease was not renewed in time, or etcd revoked it".into(),
             },
             Reason::Start
             | Reason::Stop
@@ -125,33 +125,39 @@ impl Causes {
             | Reason::Release(_)
             | Reason::Group
             | Reason::AddressRemoved
-            | Reason::Stalled => String::new(),
+            | Reason::Stalled => Redacted::default(),
         }
     }
 }
 
 /// Describes the change of a sync group member for the members that follow it.
-fn describe_leader(leader: &Instance, cause: &str) -> String {
+fn describe_leader(leader: &Instance, cause: &Redacted) -> Redacted {
     let (name, state) = (&leader.settings().name, leader.election().reported_state());
-    let detail = if cause.is_empty() { leader.election().reason().to_string() } else { cause.to_owned() };
+    let summary = format!("sync group member {name} entered {state}");
+    if !cause.is_empty() {
+        return Redacted::with_detail(summary, cause);
+    }
+
+    let detail = leader.election().reason().to_string();
     let detail = if detail.is_empty() { leader.election().reason().code() } else { &detail };
-    format!("sync group member {name} entered {state}: {detail}")
+    format!("{summary}: {detail}").into()
 }
 
-fn describe_faults(of: &Circumstances<'_>) -> String {
+fn describe_faults(of: &Circumstances<'_>) -> Redacted {
     let own = &of.instance.election().conditions().faults[..];
     if let ([Fault::SyncGroup(_)], Some((member, host))) = (own, &of.failed_member) {
         let faults = assess::assess(member, false, host).faults;
         if !faults.is_empty() {
             let cause = join(faults.iter().map(|fault| describe_failure(fault, host)));
-            return format!("sync group member {} entered {}: {cause}", member.name, State::Fault);
+            let summary = format!("sync group member {} entered {}", member.name, State::Fault);
+            return Redacted::with_detail(summary, &cause);
         }
     }
     join(own.iter().map(|fault| describe_failure(fault, &of.host)))
 }
 
 /// Describes why a master has stopped its services. It does so before it enters FAULT or yields to another node.
-fn describe_service_stop(of: &Circumstances<'_>) -> String {
+fn describe_service_stop(of: &Circumstances<'_>) -> Redacted {
     let (settings, host) =
         of.failed_member.as_ref().map_or((of.settings, &of.host), |(member, host)| (*member, host));
     let faults = assess::assess(settings, false, host).faults;
@@ -162,16 +168,16 @@ fn describe_service_stop(of: &Circumstances<'_>) -> String {
     failure.unwrap_or_else(|| describe_lowered_priority(of, &weighted_failures(of.settings, &of.host)))
 }
 
-fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) -> String {
-    let weights = lowering
-        .iter()
-        .map(|(fault, weight)| format!("{} (weight {weight})", describe_failure(fault, &of.host)));
+fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) -> Redacted {
+    let weights = lowering.iter().map(|(fault, weight)| {
+        describe_failure(fault, &of.host).map(|text| format!("{text} (weight {weight})"))
+    });
     let penalized = of.takeover.filter(|takeover| FailurePenalty::of(takeover.services()).is_some());
     let causes = join(weights.chain(penalized.and_then(describe_service_failure)));
     if causes.is_empty() {
         causes
     } else {
-        format!("priority lowered to {}: {causes}", of.instance.election().priority())
+        Redacted::with_detail(format!("priority lowered to {}", of.instance.election().priority()), &causes)
     }
 }
 
@@ -214,15 +220,12 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
 }
 
 /// Describes a fault with the details that only the current state of the host has.
-fn describe_failure(fault: &Fault, host: &HostView<'_>) -> String {
+fn describe_failure(fault: &Fault, host: &HostView<'_>) -> Redacted {
     let described = match fault {
-        Fault::Script(name) | Fault::Probes(name) => {
-            find_check(name, host).map(|check| match (check.state(), check.last_failure()) {
-                (ScriptState::Up, _) => format!("check {name} passes and is tracked with `reverse`"),
-                (_, Some(failure)) => format!("check {name} failed: {failure}"),
-                (_, None) => format!("check {name} has not passed yet"),
-            })
-        }
+        Fault::Script(name) | Fault::Probes(name) => match find_check(name, host) {
+            Some(check) => return describe_check(name, check),
+            None => None,
+        },
         Fault::InterfaceDown(name) => match host.interfaces.by_name(name) {
             None => Some(Fault::InterfaceMissing(name.clone()).to_string()),
             Some(link) => link.up.then(|| format!("interface {name} is up and is tracked with `reverse`")),
@@ -231,11 +234,19 @@ fn describe_failure(fault: &Fault, host: &HostView<'_>) -> String {
         Fault::Process(name) => describe_process(name, host),
         _ => None,
     };
-    described.unwrap_or_else(|| fault.to_string())
+    described.unwrap_or_else(|| fault.to_string()).into()
+}
+
+fn describe_check(name: &str, check: &ScriptMonitor) -> Redacted {
+    match (check.state(), check.last_failure()) {
+        (ScriptState::Up, _) => format!("check {name} passes and is tracked with `reverse`").into(),
+        (_, Some(failure)) => Redacted::with_detail(format_args!("check {name} failed"), &failure.describe()),
+        (_, None) => format!("check {name} has not passed yet").into(),
+    }
 }
 
 /// Describes the end of a fault. A reload can also end one, by removing the tracked object.
-fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> String {
+fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> Redacted {
     let described = match fault {
         Fault::Script(name) | Fault::Probes(name) => find_check(name, host)
             .filter(|check| check.state() == ScriptState::Up)
@@ -252,7 +263,7 @@ fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> String {
         Fault::Process(name) => describe_process(name, host),
         _ => None,
     };
-    described.unwrap_or_else(|| format!("cleared: {fault}"))
+    described.unwrap_or_else(|| format!("cleared: {fault}")).into()
 }
 
 fn find_check<'a>(name: &str, host: &HostView<'a>) -> Option<&'a ScriptMonitor> {
@@ -270,33 +281,34 @@ fn describe_process(name: &str, host: &HostView<'_>) -> Option<String> {
     Some(format!("tracked process {name}: {} running", host.tracking.quorums()[process.key].processes()))
 }
 
-fn describe_command(command: &CommandInfo) -> String {
+fn describe_command(command: &CommandInfo) -> Redacted {
     match command.reason.as_str() {
-        "" => format!("requested by {}", command.by),
-        reason => format!("requested by {}: {reason}", command.by),
+        "" => format!("requested by {}", command.by).into(),
+        reason => format!("requested by {}: {reason}", command.by).into(),
     }
 }
 
 /// Describes why the services of a `vrrp_takeover` block cannot run on this node.
-fn describe_service_failure(takeover: &TakeoverEntry) -> Option<String> {
+fn describe_service_failure(takeover: &TakeoverEntry) -> Option<Redacted> {
     if let Some(problem) = takeover.fencing().and_then(Fencing::blocker) {
-        return Some(format!("cannot fence node {}: {}", problem.node, problem.detail));
+        return Some(format!("cannot fence node {}: {}", problem.node, problem.detail).into());
     }
     let failed = takeover.services().statuses().filter(|service| service.is_failed);
     let failures = failed.filter_map(|service| Some((service.name, service.last_failure?)));
     let (name, failure) = failures.max_by_key(|(_, failure)| failure.at)?;
-    Some(format!("service {name} failed: {failure}"))
+    Some(Redacted::with_detail(format_args!("service {name} failed"), &failure.describe()))
 }
 
 /// Joins descriptions with semicolons. Stops once the text is too long to be shown in full.
-fn join(parts: impl Iterator<Item = String>) -> String {
-    let mut text = String::new();
+fn join(parts: impl Iterator<Item = Redacted>) -> Redacted {
+    let mut shown = Vec::new();
+    let mut length = 0;
     for part in parts {
-        text += if text.is_empty() { "" } else { "; " };
-        text += &part;
-        if text.len() > MAX_CAUSE_LEN {
+        length += part.reveal().len();
+        shown.push(part);
+        if length > MAX_CAUSE_LEN {
             break;
         }
     }
-    text
+    Redacted::join(&shown, "; ")
 }

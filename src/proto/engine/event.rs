@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Model, OwnInterface, TrackProcess};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::IfIndex;
 
 use super::{Listen, OperatorCommand, Resume, ScriptId};
@@ -56,7 +57,7 @@ pub enum Event<'a> {
     /// A `vrrp_script` could not be started, because the host is out of PIDs, memory or file descriptors.
     ScriptPostponed(ScriptId),
     /// A run of a `vrrp_script` has ended. The last field is the output, as in [`crate::track::RunResult`].
-    ScriptEnded(ScriptId, Outcome, Option<Arc<str>>),
+    ScriptEnded(ScriptId, Outcome, Option<Redacted>),
     /// Results of the checks in [`super::EngineView::probed_checks`], oldest first.
     Probed(Vec<(ScriptId, RunResult)>),
     /// The checker process should now be running all probes. A check without results fails as "not run".

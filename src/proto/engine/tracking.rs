@@ -9,6 +9,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use tracing::{debug, warn};
 use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpInstance, VrrpScript};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Instant, Weight};
 
 use super::action::{Action, ScriptId};
@@ -273,7 +274,7 @@ impl Tracking {
         now: Instant,
         id: ScriptId,
         outcome: Outcome,
-        output: Option<Arc<str>>,
+        output: Option<Redacted>,
     ) -> Vec<Slot> {
         self.check_queue.record_exit(now, id);
         let Some(&index) = self.check_indexes.get(&id) else { return Vec::new() };

@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::text::visible;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::{Code, Severity};
@@ -74,7 +74,7 @@ pub struct Problem {
     object: Object,
     affects: Vec<String>,
     since: Instant,
-    cause: String,
+    cause: Redacted,
     /// Whether another process may report a more specific cause for the same problem.
     is_cause_provisional: bool,
     /// What the operator should do, if the code's usual remedy does not apply.
@@ -91,11 +91,18 @@ impl Problem {
         since: Instant,
         cause: impl fmt::Display,
     ) -> Self {
-        let mut cause = visible(&cause.to_string()).into_owned();
-        if cause.len() > MAX_CAUSE_LEN {
-            let end = (0..=MAX_CAUSE_LEN).rfind(|index| cause.is_char_boundary(*index));
-            cause.replace_range(end.unwrap_or(0).., "...");
-        }
+        Self::with_secrets(code, kind, name, since, &cause.to_string().into())
+    }
+
+    /// Like [`Self::new`], but keeps the script output and URL queries in `cause` for trusted clients.
+    pub fn with_secrets(
+        code: Code,
+        kind: ObjectKind,
+        name: impl fmt::Display,
+        since: Instant,
+        cause: &Redacted,
+    ) -> Self {
+        let cause = cause.visible_within(MAX_CAUSE_LEN);
         let object = Object { kind, name: name.to_string() };
         Self {
             code,
@@ -154,8 +161,13 @@ impl Problem {
         self.since
     }
 
-    /// Returns the cause as one line without control characters.
+    /// Returns the cause as one line without control characters or secrets.
     pub fn cause(&self) -> &str {
+        &self.cause
+    }
+
+    /// Returns the cause in both its public and its full form.
+    pub fn description(&self) -> &Redacted {
         &self.cause
     }
 

@@ -29,8 +29,8 @@ impl ScriptFailure {
 
     /// Returns the problem of the object that the script belongs to.
     pub fn problem(&self, kind: ObjectKind, name: impl Display) -> Problem {
-        // The result comes last, because everything after the exit status is hidden from unprivileged clients.
-        let cause = format!("Notify script {} of {name} {}", self.program, self.result);
-        Problem::new(Code::NotifyFailed, kind, name, self.result.at, cause)
+        let cause =
+            self.result.describe().map(|end| format!("Notify script {} of {name} {end}", self.program));
+        Problem::with_secrets(Code::NotifyFailed, kind, name, self.result.at, &cause)
     }
 }

@@ -1,10 +1,10 @@
 //! The result of one run of a track script or of its probes, as status output and the history show it.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 /// How one run of a script ended.
@@ -36,7 +36,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// The result of one run of a `vrrp_script`. It displays as "exited with status 1: connection refused".
+/// The result of one run of a `vrrp_script`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunResult {
     /// When the run ended or timed out.
@@ -44,7 +44,7 @@ pub struct RunResult {
     pub end: RunEnd,
     /// An excerpt of the standard error of a failed run, or why the script could not be started or a probe has failed.
     /// It is one line, bounded and escaped.
-    pub output: Option<Arc<str>>,
+    pub output: Option<Redacted>,
 }
 
 /// How a run of a `vrrp_script` ended.
@@ -65,7 +65,7 @@ pub enum RunEnd {
 
 impl RunResult {
     /// Creates the result of a check's probes, which have passed unless there is a `failure`.
-    pub fn of_probes(at: Instant, failure: Option<Arc<str>>) -> Self {
+    pub fn of_probes(at: Instant, failure: Option<Redacted>) -> Self {
         let end = if failure.is_some() { RunEnd::ProbeFailed } else { RunEnd::ProbesPassed };
         Self { at, end, output: failure }
     }
@@ -80,10 +80,18 @@ impl RunResult {
     }
 
     /// Returns how the run ended, and the output that adds to that. The cause of a failed probe is complete by itself.
-    pub fn parts(&self) -> (String, Option<&str>) {
-        match (self.end, self.output.as_deref()) {
-            (RunEnd::ProbeFailed, Some(cause)) => (cause.to_owned(), None),
-            (end, output) => (end.to_string(), output),
+    pub fn parts(&self) -> (Redacted, Option<&Redacted>) {
+        match (self.end, &self.output) {
+            (RunEnd::ProbeFailed, Some(cause)) => (cause.clone(), None),
+            (end, output) => (end.to_string().into(), output.as_ref()),
+        }
+    }
+
+    /// Describes the run, for example as "exited with status 1: connection refused".
+    pub fn describe(&self) -> Redacted {
+        match self.parts() {
+            (end, Some(output)) => Redacted::with_detail(end, output),
+            (end, None) => end,
         }
     }
 }
@@ -108,15 +116,6 @@ impl fmt::Display for RunEnd {
             Self::ProbesPassed => f.write_str("succeeded"),
             Self::ProbeFailed => f.write_str("failed"),
             Self::NotRun => f.write_str("not run"),
-        }
-    }
-}
-
-impl fmt::Display for RunResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.parts() {
-            (end, Some(output)) => write!(f, "{end}: {output}"),
-            (end, None) => f.write_str(&end),
         }
     }
 }

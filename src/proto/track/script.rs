@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Instant, Weight};
 
 use super::{Outcome, RunEnd, RunResult};
@@ -75,7 +76,7 @@ pub struct ScriptMonitor {
     /// The last failed run. It differs from the last result while successes are counted toward `rise`.
     last_failure: Option<RunResult>,
     /// Why the script could not be executed in its last run.
-    refusal: Option<Arc<str>>,
+    refusal: Option<Redacted>,
     /// When the script entered its state.
     since: Instant,
     /// Since when every attempt to start the script has failed for lack of resources.
@@ -202,13 +203,15 @@ impl ScriptMonitor {
 
     /// Returns why the script has no effect on its instances although it is configured. Returns `None` before its
     /// first result.
-    pub fn disabled_reason(&self) -> Option<String> {
+    pub fn disabled_reason(&self) -> Option<Redacted> {
         let result = self.last_result.as_ref()?;
         match (self.state, &self.refusal) {
-            (ScriptState::Up | ScriptState::Unproven, Some(refusal)) => Some(refusal.to_string()),
-            (ScriptState::Unproven, None) => {
-                Some(format!("it is ignored until it first succeeds (last run {result})"))
-            }
+            (ScriptState::Up | ScriptState::Unproven, Some(refusal)) => Some(refusal.clone()),
+            (ScriptState::Unproven, None) => Some(
+                result
+                    .describe()
+                    .map(|end| format!("it is ignored until it first succeeds (last run {end})")),
+            ),
             (ScriptState::Unknown | ScriptState::Up | ScriptState::Down, _) => None,
         }
     }
@@ -267,7 +270,7 @@ impl ScriptMonitor {
     }
 
     /// Processes the exit of a run. `output` is as in [`RunResult`]. Returns whether the script's state changed.
-    pub fn handle_exit(&mut self, now: Instant, outcome: Outcome, output: Option<Arc<str>>) -> bool {
+    pub fn handle_exit(&mut self, now: Instant, outcome: Outcome, output: Option<Redacted>) -> bool {
         self.postponed_since = None;
         match self.run.take() {
             // The failure was counted when the run timed out.
@@ -336,7 +339,7 @@ impl ScriptMonitor {
             && self.record_result(RunResult { at: now, end: RunEnd::TimedOut(self.timeout()), output: None })
     }
 
-    fn result(&mut self, now: Instant, outcome: Outcome, output: Option<Arc<str>>) -> bool {
+    fn result(&mut self, now: Instant, outcome: Outcome, output: Option<Redacted>) -> bool {
         let result = RunResult { at: now, end: outcome.into(), output };
         if outcome == Outcome::Refused {
             return self.ignore(result);
@@ -359,8 +362,8 @@ impl ScriptMonitor {
     /// happen on all nodes at once, so the state from earlier runs stays.
     fn ignore(&mut self, result: RunResult) -> bool {
         let reason = result.output.clone().unwrap_or_else(|| "it cannot be executed".into());
-        if self.refusal.replace(Arc::clone(&reason)).is_none() {
-            warn!("VRRP_Script({}) cannot run and is ignored: {reason}", self.settings.name);
+        if self.refusal.replace(reason.clone()).is_none() {
+            warn!("VRRP_Script({}) cannot run and is ignored: {}", self.settings.name, reason.reveal());
         }
         let has_changed = !self.has_result() && self.state != ScriptState::Unproven;
         if has_changed {
@@ -413,7 +416,7 @@ impl ScriptMonitor {
             warn!("VRRP_Script({name}) failed ({})", logged_reason(&result));
             // The output of a first run has been logged with its exit status.
             if let Some(output) = result.output.filter(|_| !first && !self.has_probes()) {
-                warn!("Track script {name} output: {output}");
+                warn!("Track script {name} output: {}", output.reveal());
             }
         }
         true
@@ -425,7 +428,7 @@ fn logged_reason(result: &RunResult) -> String {
     match result.end {
         RunEnd::TimedOut(_) => "timed_out".to_owned(),
         RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => result.end.to_string(),
-        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::NotRun => result.parts().0,
+        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::NotRun => result.parts().0.reveal().to_owned(),
     }
 }
 
@@ -487,7 +490,7 @@ mod tests {
         }
         assert_eq!((check.state(), check.since()), (ScriptState::Down, at(10)));
         assert_eq!(check.last_result().map(|result| (result.at, result.is_success())), Some((at(30), true)));
-        assert_eq!(check.last_failure().unwrap().to_string(), "exited with status 1: no route");
+        assert_eq!(check.last_failure().unwrap().describe().to_string(), "exited with status 1: no route");
     }
 
     #[test]
@@ -568,7 +571,7 @@ mod tests {
             !check.handle_exit(at(27), Outcome::Killed(9), Some("slow".into())),
             "the failure was counted already"
         );
-        assert_eq!(check.last_failure().unwrap().to_string(), "timed out after 3 s: slow");
+        assert_eq!(check.last_failure().unwrap().describe().to_string(), "timed out after 3 s: slow");
     }
 
     #[test]
@@ -669,7 +672,7 @@ mod tests {
         assert_eq!([2, 2, 1].map(|second| probed(&mut check, second, false)), [ScriptState::Up; 3]);
         assert_eq!(probed(&mut check, 3, false), ScriptState::Down);
         let failure = check.last_failure().unwrap();
-        assert_eq!((&*failure.to_string(), failure.exit_status()), ("http://[::1]/ returned 503", None));
+        assert_eq!((&*failure.describe(), failure.exit_status()), ("http://[::1]/ returned 503", None));
     }
 
     #[test]
@@ -677,7 +680,7 @@ mod tests {
         let mut check = check(script(2, 5));
         probed(&mut check, 1, true);
         assert!(check.handle_not_run(at(4), Duration::from_secs(3)));
-        let cause = check.last_failure().unwrap().to_string();
+        let cause = check.last_failure().unwrap().describe().to_string();
         assert_eq!(cause, "not run: no result from the checker process for 3 s");
         assert_eq!(
             [5, 6].map(|second| probed(&mut check, second, true)),

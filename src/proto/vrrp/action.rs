@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::NotifyScripts;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
 use super::{
@@ -91,7 +92,7 @@ pub struct Notice {
     /// The reason for the last state change.
     pub reason: Reason,
     /// The root cause of an instance's state change, such as a failed check with its output. The engine adds it.
-    pub cause: Option<Arc<str>>,
+    pub cause: Option<Redacted>,
 }
 
 /// Whether a notification ([`Notice`]) is about a VRRP instance or a sync group.

@@ -241,7 +241,7 @@ impl<'m> Director<'m> {
             if check == Some(next)
                 && let Some(((_, id), passes)) = self.checks.pop_first()
             {
-                let failed = || Outcome::Failed("no response".to_owned());
+                let failed = || Outcome::Failed("no response".into());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
                 self.dispatch(balancer::Event::Checked(id, found));
             } else {

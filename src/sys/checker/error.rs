@@ -47,7 +47,7 @@ impl ProbeError {
 impl From<ProbeError> for Outcome {
     fn from(failure: ProbeError) -> Self {
         match failure {
-            ProbeError::Server(message) | ProbeError::NoSource(message) => Self::Failed(message),
+            ProbeError::Server(message) | ProbeError::NoSource(message) => Self::Failed(message.into()),
             ProbeError::Host(message) | ProbeError::Shortage(message) => Self::Unknown(message),
         }
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
+use vrrpd_model::text::{Redacted, Secret};
 use vrrpd_proto::balancer::Outcome;
 
 use super::deadline::Deadline;
@@ -84,12 +85,20 @@ pub(super) async fn check(
     let mut leader = deadline.limit(start).await.unwrap_or_else(late)?;
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
-    match stderr.read_until(wait(&mut leader, &deadline, dynamic)).await {
-        (_, output) if leader.failed_to_execute(output.as_deref()) => {
-            Err(ProbeError::Host(output.unwrap_or_else(|| "cannot execute the script".to_owned())))
+    let (result, output) = stderr.read_until(wait(&mut leader, &deadline, dynamic)).await;
+    if leader.failed_to_execute(output.as_ref()) {
+        // The script has not run, so the text is vrrpd's own.
+        let reason = output.as_ref().map_or("cannot execute the script", Secret::reveal);
+        return Err(ProbeError::Host(reason.to_owned()));
+    }
+    if leader.lacks_command() {
+        return Ok(Outcome::CommandNotFound);
+    }
+
+    match (result, output) {
+        (Err(ProbeError::Server(why)), Some(output)) => {
+            Ok(Outcome::Failed(Redacted::with_detail(why, &output.into())))
         }
-        _ if leader.lacks_command() => Ok(Outcome::CommandNotFound),
-        (Err(ProbeError::Server(why)), Some(output)) => Err(ProbeError::Server(format!("{why}: {output}"))),
         (result, _) => result.map(|weight| Outcome::Passed { weight }),
     }
 }

@@ -31,11 +31,12 @@ async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
 async fn the_exit_status_is_the_verdict_or_the_weight() {
     let directory = TempDir::new().unwrap();
     let weight = |weight| Outcome::Passed { weight: Some(weight) };
+    let with_output = Redacted::with_detail("exited with status 3", &Secret::new("no route").into());
     let cases = [
         ("exit 0", PASSED, PASSED),
         ("exit 1", failed("exited with status 1"), failed("exited with status 1")),
         ("exit 2", failed("exited with status 2"), weight(0)),
-        ("echo no route >&2; exit 3", failed("exited with status 3: no route"), weight(1)),
+        ("echo no route >&2; exit 3", Outcome::Failed(with_output), weight(1)),
         ("exit 255", failed("exited with status 255"), weight(253)),
         ("kill -9 $$", failed("killed by signal 9"), failed("killed by signal 9")),
     ];

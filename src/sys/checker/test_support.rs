@@ -24,7 +24,7 @@ pub(super) const SHORT: Duration = Duration::from_secs(1);
 pub(super) const PASSED: Outcome = Outcome::Passed { weight: None };
 
 pub(super) fn failed(reason: &str) -> Outcome {
-    Outcome::Failed(reason.to_owned())
+    Outcome::Failed(reason.into())
 }
 
 pub(super) fn target(address: SocketAddr) -> Target {

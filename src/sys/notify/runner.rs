@@ -298,7 +298,7 @@ impl NotifyRunner {
         let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
         let program = failure.program().to_owned();
         if self.failures.record(*period, failure) || !is_repetitive {
-            warn!(instance = &*call.instance, "Notify script {program} {result}");
+            warn!(instance = &*call.instance, "Notify script {program} {}", result.describe().reveal());
         }
     }
 

@@ -12,6 +12,7 @@ use tokio::sync::Mutex;
 use tracing::{info, warn};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{Agent, VrrpService};
+use vrrpd_model::text::Secret;
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, RunningCall, ServiceCommand, Task};
 use vrrpd_proto::track::Outcome;
 
@@ -210,7 +211,7 @@ impl Agents {
             }
         };
         if is_logged {
-            let reason = reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+            let reason = reason.as_ref().map(|reason| format!(": {}", reason.reveal())).unwrap_or_default();
             warn!("{subject}: {action} {outcome}{reason}");
         }
     }
@@ -223,7 +224,7 @@ fn not_started(label: &Label, error: &io::Error) -> CallResult {
         shortage::report(format_args!("{}: cannot start the agent, retrying", label.subject), error);
         return CallResult::Postponed;
     }
-    CallResult::Ended(Outcome::NotStarted, Some(error.to_string()))
+    CallResult::Ended(Outcome::NotStarted, Some(Secret::new(error.to_string())))
 }
 
 /// The program and arguments that perform `task` on `service`.

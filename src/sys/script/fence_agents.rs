@@ -57,6 +57,7 @@ fn options(node: &FenceNode, task: AgentAction) -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+    use vrrpd_model::text::Secret;
 
     use vrrpd_model::config::FenceAction;
     use vrrpd_proto::takeover::services::CallResult;
@@ -79,7 +80,7 @@ mod tests {
     async fn an_agent_whose_options_cannot_be_written_is_not_started() {
         let mut agents = Agents::default();
         agents.call_for(CallId(7), &node(), AgentAction::Off, Err(io::Error::other("no memfd")));
-        let result = CallResult::Ended(Outcome::NotStarted, Some("no memfd".to_owned()));
+        let result = CallResult::Ended(Outcome::NotStarted, Some(Secret::new("no memfd")));
         assert_eq!(agents.next().await, AgentEvent::Ended(CallId(7), result));
         agents.call_for(
             CallId(8),

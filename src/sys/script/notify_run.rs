@@ -1,8 +1,8 @@
 //! One run of a notify script, with its standard error captured.
 
 use std::io;
-use std::sync::Arc;
 
+use vrrpd_model::text::Redacted;
 use vrrpd_proto::track::{Outcome, RunResult};
 
 use super::head_and_tail::HeadAndTail;
@@ -50,12 +50,10 @@ impl NotifyRun {
     /// Waits for the script to exit, but not for the processes that it leaves behind.
     pub async fn ended(mut self) -> RunResult {
         let (status, output) = self.stderr.read_until(self.leader.ended()).await;
-        // Output is hidden from unprivileged clients only where it follows an exit status or a signal.
-        let output = output.filter(|_| status.is_ok());
         RunResult {
             at: kernel::now(),
             end: status.map_or(Outcome::NotStarted, outcome).into(),
-            output: output.map(Arc::from),
+            output: output.map(Redacted::from),
         }
     }
 }

@@ -7,13 +7,12 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
-use std::sync::Arc;
 
 use nix::sys::signal::Signal as Number;
 use tracing::warn;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{Test, VrrpScript};
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::{Redacted, Secret, visible_within};
 use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
@@ -30,7 +29,7 @@ use super::tasks::{TaskEvent, Tasks};
 const MAX_REASON_LEN: usize = 400;
 
 /// How a run of a track script ended, and the output that explains a failure.
-type Ended = (Outcome, Option<Arc<str>>);
+type Ended = (Outcome, Option<Redacted>);
 
 /// The progress of one run of a track script.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +38,7 @@ pub enum Progress {
     /// The host lacks the resources to start the script, so the run has no outcome.
     Postponed(ScriptId),
     /// The last field explains a failure: an excerpt of standard error, or why the script could not be started.
-    Ended(ScriptId, Outcome, Option<Arc<str>>),
+    Ended(ScriptId, Outcome, Option<Redacted>),
 }
 
 /// Runs track scripts and reports their outcomes.
@@ -54,7 +53,7 @@ pub struct Runner {
     /// Scripts whose failure to start has been logged.
     logged: HashSet<ScriptId>,
     /// The runs that were not allowed to start and have not been reported yet, each with the reason.
-    ready: VecDeque<(ScriptId, Arc<str>)>,
+    ready: VecDeque<(ScriptId, Redacted)>,
 }
 
 impl Runner {
@@ -105,15 +104,18 @@ impl Runner {
                 let has_failed = outcome != Outcome::Exited(0);
                 let output = output.filter(|_| has_failed);
                 let outcome =
-                    if leader.failed_to_execute(output.as_deref()) { Outcome::Refused } else { outcome };
+                    if leader.failed_to_execute(output.as_ref()) { Outcome::Refused } else { outcome };
                 if first && has_failed {
-                    let detail = output.as_ref().map(|line| format!("; stderr: {line}")).unwrap_or_default();
+                    let detail = output
+                        .as_ref()
+                        .map(|line| format!("; stderr: {}", line.reveal()))
+                        .unwrap_or_default();
                     warn!("Track script {name} failed on its first run: {outcome}{detail}");
                 }
                 if leader.lacks_command() {
                     return (id, Ok((Outcome::CommandNotFound, None)));
                 }
-                (id, Ok((outcome, output.map(Arc::from))))
+                (id, Ok((outcome, output.map(|output| classify(outcome, output)))))
             });
         } else if let Test::Readable(path) = &script.test {
             let (path, name) = (path.clone(), script.name.clone());
@@ -184,7 +186,12 @@ struct NotStarted {
     error: io::Error,
 }
 
-fn reason(text: impl Display) -> Arc<str> {
+/// Standard error is secret, unless the script has not run and vrrpd has written the reason there.
+fn classify(outcome: Outcome, stderr: Secret) -> Redacted {
+    if outcome == Outcome::Refused { stderr.reveal().into() } else { stderr.into() }
+}
+
+fn reason(text: impl Display) -> Redacted {
     visible_within(&text.to_string(), MAX_REASON_LEN).into()
 }
 
@@ -202,7 +209,10 @@ fn readable(path: &str) -> io::Result<Ended> {
     let opened = options.read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY).open(path_of(path));
     match opened {
         Err(error) if shortage::is_shortage(&error) => Err(error),
-        Err(error) => Ok((Outcome::Exited(1), Some(reason(format_args!("cannot open {path}: {error}"))))),
+        Err(error) => {
+            let output = Secret::new(&*reason(format_args!("cannot open {path}: {error}")));
+            Ok((Outcome::Exited(1), Some(output.into())))
+        }
         Ok(_) => Ok((Outcome::Exited(0), None)),
     }
 }

@@ -53,11 +53,11 @@ impl Fixture {
         (id, outcome)
     }
 
-    async fn ended_with_output(&mut self) -> (ScriptId, Outcome, Option<Arc<str>>) {
+    async fn ended_with_output(&mut self) -> (ScriptId, Outcome, Option<String>) {
         loop {
             let progress = timeout(LIMIT, self.runner.next()).await.expect("a run ends in time");
             if let Progress::Ended(id, outcome, output) = progress {
-                return (id, outcome, output);
+                return (id, outcome, output.map(|output| output.reveal().to_owned()));
             }
         }
     }
@@ -130,7 +130,7 @@ async fn every_failed_run_reports_its_standard_error() {
         lab.runner.run(A, &script, false);
         assert_eq!(
             lab.ended_with_output().await,
-            (A, Outcome::Exited(status), want.map(Arc::from)),
+            (A, Outcome::Exited(status), want.map(str::to_owned)),
             "{text}"
         );
     }

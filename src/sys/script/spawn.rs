@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
 use vrrpd_host::script::BadHeader;
+use vrrpd_model::text::Secret;
 
 use super::ScriptPermission;
 use super::child::Child;
@@ -98,14 +99,14 @@ impl Leader {
     }
 
     /// Whether the child has exited because its program could not be executed. `output` is its standard error.
-    pub(crate) fn failed_to_execute(&self, output: Option<&str>) -> bool {
+    pub(crate) fn failed_to_execute(&self, output: Option<&Secret>) -> bool {
         match self.executed {
             Executed::Nothing(_) => true,
             // The wrapper has tried again with all of root's capabilities. Only its message distinguishes its failure
             // from that of the script.
             Executed::Fallback(Errno::EACCES) => {
                 self.child.exit_code() == Some(CANNOT_EXECUTE.into())
-                    && output.is_some_and(|output| output.starts_with("cannot execute /"))
+                    && output.is_some_and(|output| output.reveal().starts_with("cannot execute /"))
             }
             Executed::Command | Executed::Fallback(_) => false,
         }

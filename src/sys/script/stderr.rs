@@ -19,6 +19,7 @@ use tokio::net::unix::pipe::Receiver;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep;
 use vrrpd_host::resources::{blocking, shortage};
+use vrrpd_model::text::Secret;
 
 use super::drain::{Drain, open_reader};
 use super::exit_reason::ExitReason;
@@ -93,7 +94,7 @@ impl StderrCapture<ExitReason> {
 impl<E: Excerpt> StderrCapture<E> {
     /// Reads the child's standard error until `exit` completes. Returns the result of `exit` and the line selected for
     /// the log. Does not wait for processes that the child has left behind.
-    pub(crate) async fn read_until<T>(self, exit: impl Future<Output = T>) -> (T, Option<String>) {
+    pub(crate) async fn read_until<T>(self, exit: impl Future<Output = T>) -> (T, Option<Secret>) {
         let Self { pipe: Some(mut pipe), mut excerpt } = self else { return (exit.await, None) };
         let Pipe { reader, drain, .. } = &mut pipe;
         let read = async {
@@ -109,7 +110,7 @@ impl<E: Excerpt> StderrCapture<E> {
         if !pipe.is_closed && pipe.drain.is_none() {
             tokio::spawn(pipe.hand_over());
         }
-        (result, excerpt.into_line())
+        (result, excerpt.into_line().map(Secret::new))
     }
 }
 
@@ -275,7 +276,7 @@ mod tests {
         let mut leader = leader.unwrap();
         let ended = timeout(LIMIT, stderr.read_until(leader.ended())).await;
         let (status, line) = ended.expect("it ends in time");
-        (status.unwrap().code(), line)
+        (status.unwrap().code(), line.map(|line| line.reveal().to_owned()))
     }
 
     #[tokio::test]

@@ -181,7 +181,7 @@ fn dynamic_weights_of_misc_checks_add_up() {
     harness.run(10);
     assert_eq!(weight(&harness), Some(0), "the weight is never negative");
     harness.log();
-    harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+    harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".into()));
     harness.run(10);
     assert_eq!(weight(&harness), None);
     let log = harness.log();
@@ -367,7 +367,7 @@ fn each_check_type_logs_keepalived_s_failure_message() {
         harness.run(5);
         harness.log();
         let label = harness.started_probes[0].1.clone();
-        harness.results.insert(label, Outcome::Failed(why.to_owned()));
+        harness.results.insert(label, Outcome::Failed(why.into()));
         harness.run(50);
         let log = harness.log();
         assert_eq!(log.iter().filter(|known| **known == line).count(), 1, "{line}: {log:#?}");
@@ -412,7 +412,7 @@ fn mails_about_smtp_checks_use_keepalived_s_wording() {
         ("connection refused", "Could not connect to"),
     ] {
         let mut harness = Harness::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
-        harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.to_owned()));
+        harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.into()));
         harness.run(20);
         let mail = format!("DOWN => CHECK failed on service : {wording} server [10.1.0.1]:80 <=");
         let actions = harness.actions();
@@ -428,7 +428,7 @@ fn misc_check_failures_are_logged_with_the_configured_retries() {
         if passes_first {
             harness.run(5);
         }
-        harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".to_owned()));
+        harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".into()));
         harness.run(60);
         let retries = |line: &String| {
             Some(line.split_once("[/bin/a] failed")?.1.strip_suffix(" (exited with status 1).")?.to_owned())

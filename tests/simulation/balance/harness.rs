@@ -120,7 +120,7 @@ impl Harness {
     }
 
     pub(crate) fn fails(&mut self, label: &str) {
-        self.results.insert(label.to_owned(), Outcome::Failed("connection refused".to_owned()));
+        self.results.insert(label.to_owned(), Outcome::Failed("connection refused".into()));
     }
 
     pub(crate) fn reports_weight(&mut self, label: &str, weight: u32) {

@@ -191,7 +191,7 @@ fn a_check_that_cannot_run_or_has_never_succeeded_is_not_in_effect() {
     // keepalived would disable a command of this length.
     let unproven = format!("/bin/check {}", "x".repeat(1100));
     for (command, outcome) in [
-        (&*unproven, Outcome::Failed("exited with status 1".to_owned())),
+        (&*unproven, Outcome::Failed("exited with status 1".into())),
         ("/bin/check", Outcome::Unknown("is not executable".to_owned())),
     ] {
         let mut harness =

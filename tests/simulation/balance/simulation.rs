@@ -113,7 +113,7 @@ impl Simulation {
             0 => Outcome::Unknown("no memory".to_owned()),
             1..4 if check.kind == Kind::Misc => Outcome::Passed { weight: Some(weight) },
             1..3 => Outcome::Passed { weight: None },
-            _ => Outcome::Failed("no route to host".to_owned()),
+            _ => Outcome::Failed("no route to host".into()),
         };
         self.harness.results.insert(check.label.clone(), result);
     }

@@ -325,8 +325,7 @@ impl Children {
     pub(crate) fn save(&self, handover: &mut Handover) {
         handover.checker = self.checker.save();
         handover.node_alerts = self.node_alerts.save();
-        handover.changes =
-            self.control.changes().filter_map(|change| serde_json::to_value(change).ok()).collect();
+        handover.add_changes(self.control.changes());
     }
 
     /// Keeps the child processes' sockets and files open across an upgrade, and records their descriptors in `open`.

@@ -1,13 +1,14 @@
 //! The format of the history file: a header line, then one line of JSON for each state change, oldest first.
 //!
-//! Other versions read the file, so the JSON names must not change, and a new field needs a default.
+//! Other versions read the file, so the JSON names must not change, and a new field needs a default. Secrets go
+//! only into the `full_` fields, which older releases ignore, so that a rollback cannot publish them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::{Identity, InstanceTransition, ServerRecord};
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::{Redacted, Secret, visible_within};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::ServerTransition;
 use vrrpd_proto::engine::MAX_CAUSE_LEN;
@@ -31,6 +32,8 @@ pub(crate) enum Entry {
 struct ServerLine {
     unix_ms: u64,
     virtual_server: ServerTransition,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    full_detail: Option<Secret>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -44,7 +47,9 @@ struct InstanceLine {
     state: State,
     reason: Reason,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    cause: Option<Arc<str>>,
+    cause: Option<Redacted>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    full_cause: Option<Secret>,
 }
 
 /// What is wrong with the content of a history file.
@@ -85,10 +90,21 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
     match entry {
         Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }) => {
             let unix_ms = unix_ms(at, earlier_run);
-            serde_json::to_vec(&InstanceLine { unix_ms, at, name, identity, state, reason, cause })
+            let full_cause = cause.as_ref().and_then(Redacted::full);
+            serde_json::to_vec(&InstanceLine {
+                unix_ms,
+                at,
+                name,
+                identity,
+                state,
+                reason,
+                cause,
+                full_cause,
+            })
         }
         Entry::Server(ServerRecord { transition, earlier_run }) => serde_json::to_vec(&ServerLine {
             unix_ms: unix_ms(transition.at, earlier_run),
+            full_detail: transition.detail.full(),
             virtual_server: transition,
         }),
     }
@@ -108,16 +124,18 @@ pub(crate) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
 }
 
 fn decode_instance(line: &[u8]) -> Option<Entry> {
-    let InstanceLine { unix_ms, at, name, identity, state, reason, cause } =
+    let InstanceLine { unix_ms, at, name, identity, state, reason, cause, full_cause } =
         serde_json::from_slice(line).ok()?;
-    let cause = cause.map(|cause| visible_within(&cause, MAX_TEXT_LEN).into());
+    let cause = cause.map(|cause| cause.with_full(full_cause).visible_within(MAX_TEXT_LEN));
     let earlier_run = Some(Duration::from_millis(unix_ms));
     Some(Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }))
 }
 
 fn decode_server(line: &[u8]) -> Option<Entry> {
-    let ServerLine { unix_ms, virtual_server: mut transition } = serde_json::from_slice(line).ok()?;
-    for text in [&mut transition.server, &mut transition.detail].into_iter().chain(&mut transition.real) {
+    let ServerLine { unix_ms, virtual_server: mut transition, full_detail } =
+        serde_json::from_slice(line).ok()?;
+    transition.detail = transition.detail.with_full(full_detail).visible_within(MAX_TEXT_LEN);
+    for text in std::iter::once(&mut transition.server).chain(&mut transition.real) {
         *text = visible_within(text, MAX_TEXT_LEN);
     }
     Some(Entry::Server(ServerRecord { transition, earlier_run: Some(Duration::from_millis(unix_ms)) }))
@@ -144,6 +162,19 @@ mod tests {
         assert_eq!(changes[0].earlier_run, Some(Duration::from_millis(1_798_300_000_000)));
         let lines: Vec<u8> = encode(entries.into_iter(), Duration::ZERO).flatten().collect();
         assert_eq!([HEADER, &lines].concat(), SAMPLE);
+    }
+
+    #[test]
+    fn output_that_an_older_release_stored_moves_to_a_field_that_it_ignores() {
+        let full = "exited with status 1: hunter2";
+        let old = String::from_utf8_lossy(SAMPLE).replace("interface eth0 is down", full);
+        let entry = Entry::Instance(instance_changes(old.as_bytes()).swap_remove(3));
+
+        let line = encode_line(entry.clone(), Duration::ZERO).unwrap();
+        let json: serde_json::Value = serde_json::from_slice(&line).unwrap();
+        assert_eq!(json["cause"], "exited with status 1 (output hidden; see the log)");
+        assert_eq!(json["full_cause"], full);
+        assert_eq!(decode_instance(&line), Some(entry));
     }
 
     #[test]

@@ -218,8 +218,8 @@ fn merge(mut stored: Vec<InstanceTransition>, inherited: &[InstanceTransition]) 
         let position =
             by_name.get(&(change.at, change.name.clone())).or(by_identity.get(&(change.at, change.identity)));
         let Some(same) = position.and_then(|index| inherited.get_mut(*index)) else { return true };
-        // A version without causes may have run in between.
-        same.cause = same.cause.take().or_else(|| change.cause.clone());
+        // A version without causes, or without their full form, may have run in between.
+        same.cause = change.cause.clone().or(same.cause.take());
         false
     });
     stored.extend(inherited);

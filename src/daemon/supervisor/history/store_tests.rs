@@ -3,6 +3,7 @@
 use std::fs;
 
 use vrrpd_control::Identity;
+use vrrpd_model::text::{Redacted, Secret};
 use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
 use vrrpd_proto::balancer::{Cause, ServerState};
 use vrrpd_proto::vrrp::{self, Reason};
@@ -122,7 +123,7 @@ async fn changes_of_real_servers_survive_a_restart() {
         from: ServerState::Up,
         to: ServerState::Down,
         cause: Cause::Check,
-        detail: "MISC_CHECK: exited with status 1: no route".to_owned(),
+        detail: Redacted::with_detail("MISC_CHECK: exited with status 1", &Secret::new("no route").into()),
     };
     let store = open(&path, &[]);
     store.add_server_changes(std::slice::from_ref(&transition));

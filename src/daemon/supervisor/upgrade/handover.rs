@@ -9,8 +9,10 @@ use std::os::fd::RawFd;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use vrrpd_control::InstanceTransition;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::config::{Command, Fifo, InstanceKey, Model, Place, Test};
+use vrrpd_model::text::{Redacted, Secret};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::vrrp::ReplayState;
 use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
@@ -223,7 +225,33 @@ pub(crate) enum HandoverError {
     Close(io::Error),
 }
 
+/// The field of a state change that has its cause with the secrets. Older releases ignore it.
+const FULL_CAUSE: &str = "full_cause";
+
 impl Handover {
+    /// Stores the history of state changes.
+    pub(crate) fn add_changes(&mut self, changes: impl Iterator<Item = InstanceTransition>) {
+        for change in changes {
+            let Ok(mut stored) = serde_json::to_value(&change) else { continue };
+            if let Some(full) = change.cause.as_ref().and_then(Redacted::full) {
+                stored[FULL_CAUSE] = full.reveal().into();
+            }
+            self.changes.push(stored);
+        }
+    }
+
+    /// Removes and returns the state changes that this version can parse.
+    pub(super) fn take_changes(&mut self) -> Vec<InstanceTransition> {
+        let mut changes = Vec::new();
+        for stored in std::mem::take(&mut self.changes) {
+            let Ok(mut change) = InstanceTransition::deserialize(&stored) else { continue };
+            let full = stored[FULL_CAUSE].as_str().map(Secret::new);
+            change.cause = change.cause.map(|cause| cause.with_full(full));
+            changes.push(change);
+        }
+        changes
+    }
+
     /// Creates the state that an upgrade passes to the new binary, at first with only the configuration. Each
     /// part of the supervisor then adds its state and descriptors.
     pub(crate) fn new(model: &Model, pid_files: &PidPaths) -> Self {

@@ -52,7 +52,7 @@ fn what_earlier_versions_hand_over_can_be_read() {
     assert_eq!((handover.checker.marks.len(), handover.fifos.len()), (1, 1));
     assert_eq!(handover.changes.len(), 6);
     for recorded in &handover.changes {
-        let change: vrrpd_control::InstanceTransition = serde_json::from_value(recorded.clone()).unwrap();
+        let change: InstanceTransition = serde_json::from_value(recorded.clone()).unwrap();
         assert_eq!(
             serde_json::to_value(change.reason).unwrap(),
             recorded["reason"],

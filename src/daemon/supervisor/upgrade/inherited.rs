@@ -114,8 +114,7 @@ impl InheritedState {
 
     /// Removes and returns the history of state changes, without the entries that this version cannot parse.
     pub(crate) fn take_changes(&mut self) -> Vec<InstanceTransition> {
-        let changes = std::mem::take(&mut self.handover.changes);
-        changes.into_iter().filter_map(|change| serde_json::from_value(change).ok()).collect()
+        self.handover.take_changes()
     }
 
     /// Adds the inherited notify FIFOs to `fifos`.

@@ -174,7 +174,7 @@ impl Scripts {
         self.queue.ended(id);
         let Some(result) = result else { return };
         let Some(failure) = ScriptFailure::of(&script.command, result.clone()) else { return };
-        warn!("Notify script {} {result}", failure.program());
+        warn!("Notify script {} {}", failure.program(), result.describe().reveal());
         if self.warns {
             self.failures.insert((script.subject, script.is_up), (script, failure));
         }

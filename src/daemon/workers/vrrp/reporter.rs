@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
 use vrrpd_control::{GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus};
-use vrrpd_model::config::OmittedScript;
+use vrrpd_model::config::{OmittedScript, Probe};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ScriptMonitor, ScriptState};
@@ -190,7 +190,7 @@ fn check_status<'a>(check: &ScriptMonitor, trackers: impl Iterator<Item = &'a st
     TrackScriptStatus {
         name: check.settings().name.clone(),
         passes: check.has_result().then(|| check.state() == ScriptState::Up),
-        probes: check.settings().probes().iter().map(ToString::to_string).collect(),
+        probes: check.settings().probes().iter().map(Probe::name).collect(),
         is_effective: !check.ignores_failures(),
         kills: check.kills(),
         since: Some(check.since()),
@@ -205,7 +205,7 @@ fn omitted_status((since, script): &(Instant, OmittedScript)) -> TrackScriptStat
     TrackScriptStatus {
         name: script.name.clone(),
         since: Some(*since),
-        disabled: Some(script.reason.clone()),
+        disabled: Some(script.reason.as_str().into()),
         instances: script.instances.clone(),
         ..TrackScriptStatus::default()
     }

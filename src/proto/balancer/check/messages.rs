@@ -40,6 +40,7 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             log_success(names, probe);
         }
         CheckResult::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
+            let why = why.reveal();
             if logs_all && *was_up && has_attempt_message(probe) {
                 log_attempt(names, check, probe, why);
             }
@@ -49,10 +50,12 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             log_failure(names, probe, why, retries);
         }
         CheckResult::Retrying(why) if logs_all => {
+            let why = why.reveal();
             log_attempt(names, check, probe, why);
             log_reason(names, probe, why);
         }
         CheckResult::Ignored { why, is_first: true } => {
+            let why = why.reveal();
             let Names { real, server } = names;
             warn!(
                 "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"

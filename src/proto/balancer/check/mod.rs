@@ -6,6 +6,7 @@ pub(super) mod status;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::check_plan::{CheckPlan, Subject};
@@ -38,16 +39,16 @@ pub(super) enum CheckResult {
         is_first: bool,
     },
     /// The probe has failed, but the health check has retries left.
-    Retrying(String),
+    Retrying(Redacted),
     /// The probe has failed, but the health check has never succeeded and its failures are ignored until it
     /// does.
     Ignored {
-        why: String,
+        why: Redacted,
         is_first: bool,
     },
     /// The probe has failed and no retries are left, so the health check is down.
     Failed {
-        why: String,
+        why: Redacted,
         /// Number of retries before the failure took effect.
         retries: u32,
         was_up: bool,
@@ -228,9 +229,9 @@ impl Check {
         let before = self.unknown.take();
         let (pause, result) = match outcome {
             // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
-            Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".to_owned()),
+            Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".into()),
             Outcome::Passed { weight } => self.passed(weight),
-            Outcome::CommandNotFound if self.is_unproven => self.ignore("command not found".to_owned()),
+            Outcome::CommandNotFound if self.is_unproven => self.ignore("command not found".into()),
             Outcome::CommandNotFound => self.passed(None),
             Outcome::Failed(why) if self.is_unproven => self.ignore(why),
             Outcome::Failed(why) => self.failed(why),
@@ -268,7 +269,7 @@ impl Check {
         (self.plan.timing.delay_loop, self.mark_up())
     }
 
-    fn ignore(&mut self, why: String) -> (Duration, CheckResult) {
+    fn ignore(&mut self, why: Redacted) -> (Duration, CheckResult) {
         let is_first = !std::mem::replace(&mut self.has_result, true);
         (self.plan.timing.delay_loop, CheckResult::Ignored { why, is_first })
     }
@@ -280,7 +281,7 @@ impl Check {
         CheckResult::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }
 
-    fn failed(&mut self, why: String) -> (Duration, CheckResult) {
+    fn failed(&mut self, why: Redacted) -> (Duration, CheckResult) {
         let Some(probe) = self.plan.first_probe() else {
             return (self.plan.timing.delay_loop, self.mark_down(why, 0));
         };
@@ -302,7 +303,7 @@ impl Check {
         (pause, self.mark_down(why, retries))
     }
 
-    fn mark_down(&mut self, why: String, retries: u32) -> CheckResult {
+    fn mark_down(&mut self, why: Redacted, retries: u32) -> CheckResult {
         let is_first = !std::mem::replace(&mut self.has_result, true);
         self.is_provisional = false;
         self.weight_effect = WeightEffect::Nothing;
@@ -331,7 +332,7 @@ impl Check {
     pub(super) fn apply_session_state(&mut self, name: &str, is_up: bool) -> Option<CheckResult> {
         let is_tracked = matches!(&self.plan.subject, Subject::Session(own) if own == name);
         let is_new = is_tracked && (!self.has_result || self.is_up != is_up);
-        is_new.then(|| if is_up { self.mark_up() } else { self.mark_down("session is down".to_owned(), 0) })
+        is_new.then(|| if is_up { self.mark_up() } else { self.mark_down("session is down".into(), 0) })
     }
 }
 

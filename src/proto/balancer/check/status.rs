@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::Check;
@@ -37,7 +38,7 @@ pub struct LastResult {
     /// Whether the health check passed; `None` if a local error prevented the probe.
     pub passed: Option<bool>,
     /// Why the health check failed; empty after a success.
-    pub reason: String,
+    pub reason: Redacted,
 }
 
 /// The state and the timing settings of a health check, for dump files.
@@ -63,16 +64,17 @@ pub struct CheckSnapshot {
 
 impl CheckStatus {
     /// A one-line summary, such as `TCP_CHECK 10.0.0.5:80: connection refused`.
-    pub(in crate::balancer) fn summary(&self) -> String {
+    pub(in crate::balancer) fn summary(&self) -> Redacted {
+        let name = format!("{} {}", self.keyword, self.target);
         let result = match &self.last {
             None => "not checked yet",
             Some(LastResult { passed: Some(true), .. }) if !self.is_up => {
                 "passed, but further probes must pass too"
             }
             Some(LastResult { passed: Some(true), reason, .. }) if reason.is_empty() => "passed",
-            Some(last) => &last.reason,
+            Some(last) => return Redacted::with_detail(name, &last.reason),
         };
-        format!("{} {}: {result}", self.keyword, self.target)
+        format!("{name}: {result}").into()
     }
 }
 
@@ -81,7 +83,7 @@ impl Check {
     /// passwords.
     pub(in crate::balancer) fn status(&self) -> CheckStatus {
         let unprobed = |reason_if_down: &str| {
-            let reason = if self.is_up { "" } else { reason_if_down }.to_owned();
+            let reason = if self.is_up { "" } else { reason_if_down }.into();
             self.has_result.then_some(LastResult { at: None, passed: Some(self.is_up), reason })
         };
         let (keyword, target, last) = match &self.plan.subject {
@@ -125,17 +127,22 @@ impl Check {
     }
 }
 
-fn reason(probe: &ServerProbe, outcome: &Outcome) -> String {
+fn reason(probe: &ServerProbe, outcome: &Outcome) -> Redacted {
     match (outcome, &probe.kind) {
-        (Outcome::Passed { .. } | Outcome::CommandNotFound, _) => String::new(),
+        (Outcome::Passed { .. } | Outcome::CommandNotFound, _) => Redacted::default(),
         // The error contains the command line, which may contain a password.
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => {
-            "the script cannot be run; see the log for the reason".to_owned()
+            "the script cannot be run; see the log for the reason".into()
         }
-        (Outcome::Failed(why) | Outcome::Unknown(why), _) => match why.char_indices().nth(MAX_REASON_CHARS) {
-            Some((end, _)) => format!("{}...", &why[..end]),
-            None => why.clone(),
-        },
+        (Outcome::Failed(why), _) => why.map(shortened),
+        (Outcome::Unknown(why), _) => shortened(why).into(),
+    }
+}
+
+fn shortened(reason: &str) -> String {
+    match reason.char_indices().nth(MAX_REASON_CHARS) {
+        Some((end, _)) => format!("{}...", &reason[..end]),
+        None => reason.to_owned(),
     }
 }
 

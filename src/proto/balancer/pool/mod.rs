@@ -6,6 +6,7 @@ pub(super) mod status;
 
 use tracing::info;
 use vrrpd_model::config::Command;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::check::messages::{self, Names};
@@ -203,11 +204,11 @@ impl Real {
 
     /// Explains the real server's state by its first failed health check, or else by the health check with
     /// the latest result.
-    fn reason(&self) -> String {
+    fn reason(&self) -> Redacted {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last_probed_at());
         let check = failed.or_else(last);
-        check.map_or_else(|| "no health checks are configured".to_owned(), |check| check.status().summary())
+        check.map_or_else(|| "no health checks are configured".into(), |check| check.status().summary())
     }
 
     fn name(&self) -> String {
@@ -406,7 +407,10 @@ impl Pool {
             let to = real.state();
             if let Some(from) = real.last_state.update(now, to) {
                 let by_operator = real.plan.active_override.as_ref().filter(|_| cause == Cause::Override);
-                let detail = by_operator.map_or_else(|| real.reason(), ToString::to_string);
+                let detail = match by_operator {
+                    Some(command) => command.to_string().into(),
+                    None => real.reason(),
+                };
                 let name = real.title();
                 record(self, Some(name), from, to, cause, detail);
             }
@@ -414,7 +418,7 @@ impl Pool {
         let to = if self.has_quorum { ServerState::Up } else { ServerState::Down };
         if let Some(from) = self.history.quorum.update(now, to) {
             let detail = format!("total weight {}, quorum {}", self.alive_weight(), self.plan.quorum);
-            record(self, None, from, to, Cause::Quorum, detail);
+            record(self, None, from, to, Cause::Quorum, detail.into());
         }
         self.history.truncate();
     }

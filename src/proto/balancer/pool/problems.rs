@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::Forwarding;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::status::{SERVICE_MISSING, SORRY_SERVER_MISSING};
@@ -150,10 +151,10 @@ impl ProblemView<'_> {
         let (code, since, condition) = match (real.state(), &real.plan.active_override) {
             (ServerState::Down, _) if self.awaits_check(real) => return None,
             (ServerState::Down, _) => {
-                (Code::RealServerDown, real.last_state.since(), format!("down: {}", real.reason()))
+                (Code::RealServerDown, real.last_state.since(), Redacted::with_detail("down", &real.reason()))
             }
             (ServerState::Drained, Some(drain)) => {
-                (Code::RealServerDrained, drain.since, format!("drained ({drain})"))
+                (Code::RealServerDrained, drain.since, format!("drained ({drain})").into())
             }
             (ServerState::Up | ServerState::Drained, _) => {
                 let is_missing =
@@ -162,13 +163,13 @@ impl ProblemView<'_> {
                 (
                     Code::RealServerDown,
                     since,
-                    "missing from the IPVS table; `vrrpd reload` restores it".to_owned(),
+                    "missing from the IPVS table; `vrrpd reload` restores it".into(),
                 )
             }
         };
         let name = real.title();
-        let cause = format!("Real server {name} is {condition}");
-        let problem = Problem::new(code, ObjectKind::RealServer, name, since, cause);
+        let cause = condition.map(|condition| format!("Real server {name} is {condition}"));
+        let problem = Problem::with_secrets(code, ObjectKind::RealServer, name, since, &cause);
         let is_removed = code == Code::RealServerDown && real.state() != ServerState::Down;
         Some(if is_removed { problem.with_remedy(RESTORE_TABLE) } else { problem })
     }
@@ -199,10 +200,11 @@ impl ProblemView<'_> {
             if status.is_unproven { "is ignored until it first succeeds" } else { "cannot run" };
         let name = format!("{} {}", status.keyword, status.target);
         let reason = status.last.map(|last| last.reason).filter(|reason| !reason.is_empty());
-        let reason = reason.unwrap_or_else(|| "it returned weight 0".to_owned());
+        let reason = reason.unwrap_or_else(|| "it returned weight 0".into());
         let server = self.pool.plan.title();
-        let cause = format!("Health check {name} of {server} {consequence}: {reason}");
-        let problem = Problem::new(Code::CheckDisabled, ObjectKind::Check, name, since, cause);
+        let cause =
+            Redacted::with_detail(format_args!("Health check {name} of {server} {consequence}"), &reason);
+        let problem = Problem::with_secrets(Code::CheckDisabled, ObjectKind::Check, name, since, &cause);
         let remedy = "Repair or remove this check. If `vrrpd -t` reports that it counts from its first run, it is ignored \
                       only because of an upgrade, and will remove its real server after the next restart of vrrpd.";
         Some(if status.is_unproven { problem.with_remedy(remedy) } else { problem })

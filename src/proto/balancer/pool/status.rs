@@ -289,7 +289,7 @@ pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
     } else if real.is_alive {
         format!("{name} is up with weight {} in {server}", real.weight)
     } else {
-        format!("{name} is down and gets no traffic from {server} ({})", real.reason())
+        format!("{name} is down and gets no traffic from {server} ({})", real.reason().reveal())
     };
     if pool.has_quorum {
         return state;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::Preemption;
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::impairments::Impairment;
@@ -56,7 +57,7 @@ impl ProblemView<'_> {
                 let (since, script) = &self.engine.tracking.omitted_checks()[cursor - omitted];
                 // A leftover script that nothing tracks would have no effect even if it could run.
                 if !script.instances.is_empty() {
-                    let problem = check_disabled(&script.name, *since, &script.reason);
+                    let problem = check_disabled(&script.name, *since, &script.reason.as_str().into());
                     problems.push(problem.affecting(&script.instances));
                 }
             }
@@ -138,17 +139,23 @@ impl ProblemView<'_> {
         let author = author(&entry.info);
         let (code, cause) = match entry.state {
             AdminState::Maintenance => {
-                let mut sentences = vec![format!("{subject} is in maintenance ({author})")];
-                sentences.extend(self.failures(members).iter().map(|failure| failure.cause().to_owned()));
-                (Code::Maintenance, sentences.join(". "))
+                let mut sentences = vec![format!("{subject} is in maintenance ({author})").into()];
+                sentences.extend(self.failures(members).iter().map(|failure| failure.description().clone()));
+                (Code::Maintenance, Redacted::join(&sentences, ". "))
             }
-            AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => {
-                (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover ({author})"))
-            }
+            AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => (
+                Code::SwitchoverHold,
+                format!("{subject} does not preempt after a switchover ({author})").into(),
+            ),
             AdminState::Hold | AdminState::Ordinary | AdminState::Yielding => return None,
         };
-        let problem =
-            Problem::new(code, ObjectKind::Instance, self.name(slot), self.time_of(&entry.info), cause);
+        let problem = Problem::with_secrets(
+            code,
+            ObjectKind::Instance,
+            self.name(slot),
+            self.time_of(&entry.info),
+            &cause,
+        );
         Some(problem.affecting(self.names(members)))
     }
 
@@ -199,7 +206,7 @@ impl ProblemView<'_> {
         let check = self.engine.tracking.check(index);
         let (since, reason) = match check.disabled_reason() {
             Some(reason) => (check.since(), reason),
-            None => (check.starved_since(self.now)?, STARVED.to_owned()),
+            None => (check.starved_since(self.now)?, STARVED.into()),
         };
         let mut problem = check_disabled(&check.settings().name, since, &reason);
         if self.engine.tracking.is_ignored_until_restart(check) {
@@ -225,9 +232,9 @@ const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next 
     because it was before the upgrade. After a restart its failures count, and can put this node into FAULT.";
 const STARVED: &str = "it cannot be started because the host is out of processes, memory or file descriptors";
 
-fn check_disabled(name: &str, since: Instant, reason: &str) -> Problem {
-    let cause = format_args!("Health check {name} is not in effect: {reason}");
-    Problem::new(Code::CheckDisabled, ObjectKind::Check, name, since, cause)
+fn check_disabled(name: &str, since: Instant, reason: &Redacted) -> Problem {
+    let cause = Redacted::with_detail(format_args!("Health check {name} is not in effect"), reason);
+    Problem::with_secrets(Code::CheckDisabled, ObjectKind::Check, name, since, &cause)
 }
 
 /// Formats the author and the reason of an operator command, as in "by alice: kernel update".

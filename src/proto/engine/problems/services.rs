@@ -1,5 +1,6 @@
 //! The health problems of the services in a `vrrp_takeover` block.
 
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use crate::engine::takeover_status::TakeoverStatus;
@@ -36,10 +37,14 @@ impl ServiceView<'_> {
             (false, true) => ", so this node has the lowest priority",
             (false, false) => "",
         };
-        let detail = last_failure.as_ref().map_or_else(String::new, |failure| format!(": {failure}"));
         let since = self.takeover.failing_since(name).or(self.takeover.failed_stop_since());
-        let cause = format_args!("Service {name} {condition}{consequence}{detail}");
-        let problem = Problem::new(code, ObjectKind::Service, name, since.unwrap_or(Instant::ZERO), cause);
+        let summary = format!("Service {name} {condition}{consequence}");
+        let cause = match last_failure {
+            Some(failure) => Redacted::with_detail(summary, &failure.describe()),
+            None => summary.into(),
+        };
+        let problem =
+            Problem::with_secrets(code, ObjectKind::Service, name, since.unwrap_or(Instant::ZERO), &cause);
         Some(if blocks_vips { problem.with_severity(Severity::Critical) } else { problem })
     }
 

@@ -1,6 +1,7 @@
 //! Describes the faults and priority penalties of one instance as health problems of their root causes.
 
 use vrrpd_model::config::{RoleChecks, VrrpInstance};
+use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Family, IfName, Instant};
 
 use super::impairments::{Impairment, Source};
@@ -28,7 +29,7 @@ struct Description {
     kind: ObjectKind,
     /// A sentence that names the object and its state.
     summary: String,
-    detail: Option<String>,
+    detail: Option<Redacted>,
 }
 
 impl TrackedView<'_> {
@@ -55,11 +56,12 @@ impl TrackedView<'_> {
         if let Some(penalty) = penalty.filter(|_| !self.settings.priority.is_owner()) {
             summary += &format!(", which lowers the priority by {penalty}");
         }
-        if let Some(detail) = detail {
-            summary += &format!(": {detail}");
-        }
+        let cause = match detail {
+            Some(detail) => Redacted::with_detail(summary, &detail),
+            None => summary.into(),
+        };
         let severity = if penalty.is_some() { Severity::Warning } else { Severity::Critical };
-        let mut problem = Problem::new(code, kind, name, *since, summary).with_severity(severity);
+        let mut problem = Problem::with_secrets(code, kind, name, *since, &cause).with_severity(severity);
         if let Some(check) = self.check(name).filter(|check| code == Code::CheckFailed && check.has_probes())
         {
             problem = problem.with_remedy(probe_remedy(check));
@@ -131,7 +133,7 @@ impl TrackedView<'_> {
         let link = IfName::new(name).and_then(|name| self.interfaces.by_name(&name));
         let (state, detail) = match link {
             None => ("does not exist", None),
-            Some(link) if link.up => ("is up", Some(REVERSED.to_owned())),
+            Some(link) if link.up => ("is up", Some(REVERSED.into())),
             Some(_) => ("is down", None),
         };
         let summary = format!("Interface {name} {state}");
@@ -155,12 +157,12 @@ impl TrackedView<'_> {
         let quorum = self.tracking.quorums().get(track.key)?;
         let (count, settings) = (quorum.processes(), quorum.settings());
         let (state, detail) = if quorum.is_met() {
-            ("is running", Some(REVERSED.to_owned()))
+            ("is running", Some(REVERSED.into()))
         } else if count == 0 {
             ("is not running", None)
         } else {
             let max = settings.quorum_max.map_or_else(String::new, |max| format!(", `quorum_max` is {max}"));
-            ("has no quorum", Some(format!("{count} running, `quorum` is {}{max}", settings.quorum)))
+            ("has no quorum", Some(format!("{count} running, `quorum` is {}{max}", settings.quorum).into()))
         };
         let summary = format!("Tracked process {name} {state}");
         Some(Description { code: Code::TrackProcessFailed, kind: ObjectKind::TrackProcess, summary, detail })
@@ -169,7 +171,7 @@ impl TrackedView<'_> {
     fn session(&self, name: &str) -> Description {
         let is_up = self.tracking.is_session_up(name);
         let summary = format!("BFD session {name} is {}", if is_up { "up" } else { "down" });
-        let detail = is_up.then(|| REVERSED.to_owned());
+        let detail = is_up.then(|| REVERSED.into());
         Description { code: Code::BfdDown, kind: ObjectKind::BfdSession, summary, detail }
     }
 }
@@ -185,9 +187,9 @@ fn probe_remedy(check: &ScriptMonitor) -> &'static str {
 
 fn describe_check(name: &str, check: &ScriptMonitor) -> Description {
     let (state, detail) = match check.last_failure() {
-        _ if check.state() == ScriptState::Up => ("passes", REVERSED.to_owned()),
-        Some(failure) => ("failed", failure.to_string()),
-        None => ("counts as failed", "its first run has not finished".to_owned()),
+        _ if check.state() == ScriptState::Up => ("passes", REVERSED.into()),
+        Some(failure) => ("failed", failure.describe()),
+        None => ("counts as failed", "its first run has not finished".into()),
     };
     let summary = format!("Health check {name} {state}");
     Description { code: Code::CheckFailed, kind: ObjectKind::Check, summary, detail: Some(detail) }

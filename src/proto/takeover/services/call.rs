@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::config::{Agent, VrrpService};
+use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 
 use super::ocf;
@@ -124,7 +125,7 @@ impl Call {
         })
     }
 
-    fn exited(&self, now: Instant, agent: &Agent, status: i32, exit_reason: Option<String>) -> CallOutcome {
+    fn exited(&self, now: Instant, agent: &Agent, status: i32, exit_reason: Option<Secret>) -> CallOutcome {
         let failure =
             Failure { task: self.task, cause: FailureCause::ExitStatus(status), exit_reason, at: now };
         match (self.task, agent, u8::try_from(status).unwrap_or(ocf::ERR_GENERIC)) {
@@ -140,7 +141,7 @@ impl Call {
 
     /// Returns the result for a resource agent that was sent a signal: cancelled or timed out, whatever its
     /// exit status.
-    fn interrupted(&self, now: Instant, reason: Option<String>) -> CallOutcome {
+    fn interrupted(&self, now: Instant, reason: Option<Secret>) -> CallOutcome {
         if self.is_cancelled {
             CallOutcome::Cancelled
         } else {
@@ -148,7 +149,7 @@ impl Call {
         }
     }
 
-    fn failed(&self, at: Instant, cause: FailureCause, exit_reason: Option<String>) -> CallOutcome {
+    fn failed(&self, at: Instant, cause: FailureCause, exit_reason: Option<Secret>) -> CallOutcome {
         CallOutcome::Failed(Failure { task: self.task, cause, exit_reason, at })
     }
 }

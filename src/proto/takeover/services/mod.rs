@@ -19,6 +19,7 @@ pub use service::Condition;
 pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
 pub(crate) use timeout::CallTimeout;
 use vrrpd_model::config::VrrpService;
+use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 
 use crate::track::Outcome;
@@ -73,7 +74,7 @@ impl fmt::Display for Task {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallResult {
     /// The agent's process ended. The text is the exit reason that it wrote to standard error, if any.
-    Ended(Outcome, Option<String>),
+    Ended(Outcome, Option<Secret>),
     /// The host lacks the processes, threads or descriptors to start the agent. The start is retried a second
     /// later.
     Postponed,

@@ -384,7 +384,10 @@ impl Service {
                 return Effect::MonitorPassed;
             }
             (Task::Stop, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
-                error!("({takeover}) service {name} failed to stop and may still be running ({failure})");
+                error!(
+                    "({takeover}) service {name} failed to stop and may still be running ({})",
+                    failure.describe().reveal()
+                );
                 self.record(failure);
                 self.condition = Condition::Unclean;
                 self.needs_restart = false;
@@ -394,15 +397,18 @@ impl Service {
                 return if self.is_retrying() { Effect::None } else { Effect::StopFailed };
             }
             (Task::Start, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
-                error!("({takeover}) service {name} failed to start ({failure})");
+                error!("({takeover}) service {name} failed to start ({})", failure.describe().reveal());
                 return self.fail(now, failure, Effect::CannotRun);
             }
             (Task::Monitor, CallOutcome::FailedHard(failure)) => {
-                error!("({takeover}) service {name} has failed and cannot run on this node ({failure})");
+                error!(
+                    "({takeover}) service {name} has failed and cannot run on this node ({})",
+                    failure.describe().reveal()
+                );
                 return self.fail(now, failure, Effect::CannotRun);
             }
             (Task::Monitor, CallOutcome::Failed(failure)) => {
-                warn!("({takeover}) service {name} has failed ({failure})");
+                warn!("({takeover}) service {name} has failed ({})", failure.describe().reveal());
                 return self.fail(now, failure, Effect::MonitorFailed);
             }
         }
@@ -430,7 +436,10 @@ impl Service {
                 self.is_assumed_stopped = true;
             }
             CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure) if has_monitor => {
-                warn!("({takeover}) the probe of service {name} failed, so it will be stopped ({failure})");
+                warn!(
+                    "({takeover}) the probe of service {name} failed, so it will be stopped ({})",
+                    failure.describe().reveal()
+                );
                 self.record(failure);
                 self.set_condition(Condition::Broken);
                 self.failures.is_failed |= context.is_active;

@@ -1,8 +1,7 @@
 //! What operators see of a service: its state and its failures.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::{Redacted, Secret};
 use vrrpd_model::units::Instant;
 
 use super::Task;
@@ -51,7 +50,7 @@ pub struct Failure {
     pub task: Task,
     pub cause: FailureCause,
     /// The reason for the failure that the resource agent wrote to its standard error.
-    pub exit_reason: Option<String>,
+    pub exit_reason: Option<Secret>,
     /// When the resource agent call ended.
     pub at: Instant,
 }
@@ -69,10 +68,13 @@ pub enum FailureCause {
     NotStarted,
 }
 
-/// Formats the failure, for example as "start exited with status 1: the disk is missing".
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.task, self.cause)?;
-        self.exit_reason.as_ref().map_or(Ok(()), |reason| write!(f, ": {reason}"))
+impl Failure {
+    /// Describes the failure, for example as "start exited with status 1: the disk is missing".
+    pub fn describe(&self) -> Redacted {
+        let summary = format!("{} {}", self.task, self.cause);
+        match self.exit_reason.clone() {
+            Some(reason) => Redacted::with_detail(summary, &reason.into()),
+            None => summary.into(),
+        }
     }
 }

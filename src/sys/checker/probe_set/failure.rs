@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::config::{HttpProbe, Probe};
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::Redacted;
 
 use crate::checker::deadline::Deadline;
 use crate::checker::dns::ERROR_ANSWER;
@@ -18,7 +18,7 @@ use crate::checker::tls::TlsError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct ProbeFailure {
-    text: String,
+    text: Redacted,
     is_shortage: bool,
 }
 
@@ -29,13 +29,18 @@ impl ProbeFailure {
     const MAX_NAME: usize = 150;
 
     pub(super) fn new(probe: &Probe, cause: &Cause) -> Self {
-        let name = visible_within(&probe.to_string(), Self::MAX_NAME);
+        let name = probe.name().visible_within(Self::MAX_NAME);
         let hint = hint(probe, cause);
-        let text = match cause {
+        let text = name.map(|name| match cause {
             Cause::Status(_) | Cause::TextMissing { .. } => format!("{name} {cause}{hint}"),
             _ => format!("{name} failed: {cause}{hint}"),
-        };
-        Self { text: visible_within(&text, Self::MAX_LEN - "...".len()), is_shortage: cause.is_shortage() }
+        });
+        Self { text: text.visible_within(Self::MAX_LEN - "...".len()), is_shortage: cause.is_shortage() }
+    }
+
+    /// Returns the text, whose full form has the query of the probe's URL.
+    pub fn into_text(self) -> Redacted {
+        self.text
     }
 
     /// Whether this host lacked the file descriptors, memory or threads to run the probe. Such a failure reveals

@@ -18,7 +18,7 @@ const PASSED: Outcome = Outcome::Passed { weight: None };
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn failed(why: &str) -> Outcome {
-    Outcome::Failed(why.to_owned())
+    Outcome::Failed(why.into())
 }
 
 async fn probe(port: u16, kind: ProbeKind) -> Outcome {

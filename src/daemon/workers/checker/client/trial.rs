@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use vrrpd_control::redacted;
 use vrrpd_model::config::VrrpScript;
 use vrrpd_proto::plan::ProbeResults;
 use vrrpd_sys::checker::Closing;
@@ -35,7 +34,7 @@ pub(crate) async fn try_probes(checks: Vec<VrrpScript>, process: ProcessSettings
         for (id, outcome) in reports {
             let result = match outcome {
                 RunOutcome::Passed => Some(Ok(())),
-                RunOutcome::Failed(reason) => Some(Err(redacted(reason))),
+                RunOutcome::Failed(reason) => Some(Err(reason.to_string())),
                 RunOutcome::Unknown(_) => None,
             };
             results.extend(running.remove(&id).zip(result));

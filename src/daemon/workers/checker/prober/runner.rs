@@ -161,7 +161,7 @@ impl Runner {
         };
         if self.schedule.finish(now, run, cause.is_none()) {
             check.has_failed = cause.is_some();
-            self.publisher.publish(run.key, RunResult::of_probes(now, cause.map(Into::into)));
+            self.publisher.publish(run.key, RunResult::of_probes(now, cause));
         }
     }
 }
