@@ -24,7 +24,7 @@ pub(crate) async fn run(
     let args = script.command.argv.get(1..).unwrap_or_default();
     let permission = match permissions.get(&script.command) {
         Ok(permission) => permission,
-        Err(refusal) => return warn!("{keyword} {} {refusal} - disabling", script.command.argv.join(" ")),
+        Err(refusal) => return warn!("{keyword} {} {refusal} - disabling", script.command),
     };
     info!("Running {keyword} {}", permission.called.display());
     systemd::extend_timeout(script.timeout + GRACE);

@@ -1,6 +1,10 @@
 //! Commands in the configuration: track scripts and notify scripts.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
+
+use crate::text::arguments_start;
 
 /// A configured command line and the account to run it as.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -9,6 +13,17 @@ pub struct Command {
     pub argv: Vec<String>,
     /// The configured user and group. `None` means the default script user.
     pub account: Option<Account>,
+}
+
+/// Shows only the program, because the arguments may be secret. A "program" such as `PASSWORD=x` is shortened.
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let program = self.argv.first().map_or("", String::as_str);
+        match arguments_start(program) {
+            Some(start) => write!(f, "{}...", &program[..start]),
+            None => f.write_str(program),
+        }
+    }
 }
 
 /// The user and group that a script runs as, as written in the configuration. They are resolved on the host

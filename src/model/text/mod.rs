@@ -8,6 +8,7 @@ mod suggest;
 mod unmarked;
 mod visible;
 
+pub(crate) use program::arguments_start;
 pub use program::may_contain_arguments;
 pub use redacted::Redacted;
 pub use seconds::seconds;

@@ -3,5 +3,10 @@
 /// Whether the program of a script line looks like more than a path. Wrong quoting can make arguments, a URL or an
 /// environment variable part of it, and those may be secret.
 pub fn may_contain_arguments(program: &str) -> bool {
-    program.contains(|c: char| c.is_whitespace() || matches!(c, '=' | ':' | '@' | '?' | '\\'))
+    arguments_start(program).is_some()
+}
+
+/// Returns where the program of a script line stops looking like a path.
+pub(crate) fn arguments_start(program: &str) -> Option<usize> {
+    program.find(|c: char| c.is_whitespace() || matches!(c, '=' | ':' | '@' | '?' | '\\'))
 }

@@ -6,6 +6,7 @@
 //! scripts stop waiting for it.
 
 use std::collections::{HashMap, VecDeque};
+use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -20,6 +21,26 @@ pub struct NotifyScript {
     /// Whether the script is `quorum_up` or `notify_up`.
     pub is_up: bool,
     pub command: Command,
+    /// The name of the real or virtual server, for the log. A script from an earlier process has none.
+    #[serde(skip)]
+    pub server: Option<String>,
+}
+
+/// Names the script for the log, without its arguments.
+impl fmt::Display for NotifyScript {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keyword = match (self.subject.is_quorum(), self.is_up) {
+            (true, true) => "quorum_up",
+            (true, false) => "quorum_down",
+            (false, true) => "notify_up",
+            (false, false) => "notify_down",
+        };
+        write!(f, "{keyword} script {}", self.command)?;
+        match &self.server {
+            Some(server) => write!(f, " of {server}"),
+            None => Ok(()),
+        }
+    }
 }
 
 /// Identifies the virtual or real server that a notify script is about.
@@ -177,7 +198,12 @@ mod tests {
 
     fn script(pool: u32, label: &str) -> NotifyScript {
         let command = Command { argv: vec![label.to_owned()], account: None };
-        NotifyScript { subject: NotifySubject { pool, real: None }, is_up: label.contains("up"), command }
+        NotifyScript {
+            subject: NotifySubject { pool, real: None },
+            is_up: label.contains("up"),
+            command,
+            server: None,
+        }
     }
 
     fn start(queue: &mut NotifyQueue, now: Instant) -> Vec<(NotifyId, String)> {

@@ -1,5 +1,6 @@
 //! Selects the notify scripts for a state change and builds their arguments.
 
+use std::fmt;
 use std::sync::Arc;
 
 use vrrpd_model::config::Command;
@@ -12,11 +13,20 @@ use crate::vrrp::{Notice, NoticeKind, State};
 pub struct Call {
     /// Instance or sync group name, used in log messages.
     pub instance: Arc<str>,
+    /// The keyword that configures the script, such as `notify_master`.
+    pub keyword: &'static str,
     pub command: Command,
     /// Arguments that are appended to the script's configured arguments.
     pub appended: Vec<String>,
     /// Environment variables that the script gets in addition to the daemon's environment.
     pub variables: Vec<(String, String)>,
+}
+
+/// Names the script for the log, without its arguments.
+impl fmt::Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} script {}", self.keyword, self.command)
+    }
 }
 
 /// Returns the command lines of the notify scripts for a state change, in start order.
@@ -28,29 +38,32 @@ pub fn command_lines(notice: &Notice) -> Vec<Vec<String>> {
 /// `notify`.
 pub fn calls(notice: &Notice) -> Vec<Call> {
     let scripts = &notice.scripts;
-    let own = match notice.kind {
-        NoticeKind::Entered(State::Backup) => &scripts.backup,
-        NoticeKind::Entered(State::Master) => &scripts.master,
-        NoticeKind::Entered(State::Fault) => &scripts.fault,
-        NoticeKind::Stopped => &scripts.stop,
-        NoticeKind::Deleted if scripts.reports_deleted => &scripts.deleted,
+    let (keyword, own) = match notice.kind {
+        NoticeKind::Entered(State::Backup) => ("notify_backup", &scripts.backup),
+        NoticeKind::Entered(State::Master) => ("notify_master", &scripts.master),
+        NoticeKind::Entered(State::Fault) => ("notify_fault", &scripts.fault),
+        NoticeKind::Stopped => ("notify_stop", &scripts.stop),
+        NoticeKind::Deleted if scripts.reports_deleted => ("notify_deleted", &scripts.deleted),
         // `notify_fault` does not run, because nothing has failed.
-        NoticeKind::Deleted => &None,
-        NoticeKind::LowerPriorityAdvert => &scripts.master_rx_lower_pri,
+        NoticeKind::Deleted => ("", &None),
+        NoticeKind::LowerPriorityAdvert => ("notify_master_rx_lower_pri", &scripts.master_rx_lower_pri),
         NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
-            &scripts.alert
+            ("notify_alert", &scripts.alert)
         }
-        NoticeKind::Entered(State::Init) | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => &None,
+        NoticeKind::Entered(State::Init) | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {
+            ("", &None)
+        }
     };
     let is_state_change =
         matches!(notice.kind, NoticeKind::Entered(_) | NoticeKind::Stopped | NoticeKind::Deleted);
     let state = fifo_state(notice).filter(|_| is_state_change);
-    let call = |command: &Command, appended| {
+    let call = |keyword, command: &Command, appended| {
         let (instance, command) = (Arc::clone(&notice.name), command.clone());
-        Call { instance, command, appended, variables: Vec::new() }
+        Call { instance, keyword, command, appended, variables: Vec::new() }
     };
-    let own = own.iter().map(|command| call(command, alert_arguments(notice).unwrap_or_default()));
-    let every = state.and_then(|state| Some(call(scripts.every.as_ref()?, arguments(notice, state))));
+    let own = own.iter().map(|command| call(keyword, command, alert_arguments(notice).unwrap_or_default()));
+    let every =
+        state.and_then(|state| Some(call("notify", scripts.every.as_ref()?, arguments(notice, state))));
     own.chain(every).collect()
 }
 

@@ -22,11 +22,6 @@ impl ScriptFailure {
             .then(|| Self { program: command.argv.first().cloned().unwrap_or_default(), result })
     }
 
-    /// Returns the script without its arguments.
-    pub fn program(&self) -> &str {
-        &self.program
-    }
-
     /// Returns the problem of the object that the script belongs to.
     pub fn problem(&self, kind: ObjectKind, name: impl Display) -> Problem {
         let cause =

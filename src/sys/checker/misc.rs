@@ -43,9 +43,7 @@ impl Programs {
         let decide = move || {
             let mut permissions = permissions.lock().unwrap_or_else(PoisonError::into_inner);
             let allowed = permissions.get(&command).cloned();
-            // The arguments may contain a password, and status output shows this message.
-            let program = command.argv.first().map_or("", String::as_str);
-            allowed.map_err(|error| ProbeError::Host(format!("{program} {error}")))
+            allowed.map_err(|error| ProbeError::Host(format!("{command} {error}")))
         };
         blocking::try_spawn(decide).map_err(|error| ProbeError::not_started(&error))?.await
     }

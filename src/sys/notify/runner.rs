@@ -296,9 +296,8 @@ impl NotifyRunner {
 
     fn record_result(&mut self, Job { call, period, is_repetitive }: &Job, result: &RunResult) {
         let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
-        let program = failure.program().to_owned();
         if self.failures.record(*period, failure) || !is_repetitive {
-            warn!(instance = &*call.instance, "Notify script {program} {}", result.describe().reveal());
+            warn!(instance = &*call.instance, "{call} {}", result.describe().reveal());
         }
     }
 
@@ -346,11 +345,7 @@ impl NotifyRunner {
         for (_, (group, Job { call, .. })) in
             self.groups.iter().filter(|(id, _)| self.queue.is_overtaken(**id))
         {
-            let script = call.command.argv.join(" ");
-            warn!(
-                instance = &*call.instance,
-                "Script {script} of an earlier state is still running; terminating it"
-            );
+            warn!(instance = &*call.instance, "{call} of an earlier state is still running; terminating it");
             group.terminate_leader();
         }
     }
@@ -358,19 +353,11 @@ impl NotifyRunner {
     /// Kills every running script with its children, and logs each script that is killed or was never started.
     pub fn kill_all(&self) {
         for (group, Job { call, .. }) in self.groups.values() {
-            let script = call.command.argv.join(" ");
-            warn!(
-                instance = &*call.instance,
-                "Script {script} is still running after child_wait_time; killing it"
-            );
+            warn!(instance = &*call.instance, "{call} is still running after child_wait_time; killing it");
             group.end(Signal::SIGKILL);
         }
         for (.., Job { call, .. }) in &self.ready {
-            let script = call.command.argv.join(" ");
-            warn!(
-                instance = &*call.instance,
-                "Script {script} could not start within child_wait_time - not run"
-            );
+            warn!(instance = &*call.instance, "{call} could not start within child_wait_time - not run");
         }
     }
 
@@ -409,8 +396,7 @@ impl NotifyRunner {
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
         let (group, permission, starter) = (Group::default(), permission.clone(), self.starter.clone());
-        let (script, instance, variables) =
-            (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
+        let (script, instance, variables) = (call.to_string(), call.instance.clone(), call.variables.clone());
         self.groups.insert(id, (group.clone(), job));
         self.starting.insert(id);
         let settle = self.tasks.reporter();
@@ -426,7 +412,7 @@ impl NotifyRunner {
             let run = match started {
                 Ok(run) => run,
                 Err(error) => {
-                    warn!(instance = &*instance, "Script {script} cannot be started: {error}");
+                    warn!(instance = &*instance, "{script} cannot be started: {error}");
                     return (id, None);
                 }
             };
@@ -444,15 +430,14 @@ impl NotifyRunner {
 
 fn log_start(reason: StartReason, call: &Call) {
     let instance = &*call.instance;
-    let program = call.command.argv.first().map_or("", String::as_str);
     match reason {
         StartReason::Due => {}
         StartReason::Overlapping => {
-            info!(instance, "Script {program} starts while earlier notify scripts are still running");
+            info!(instance, "{call} starts while earlier notify scripts are still running");
         }
         StartReason::Repetition => warn!(
             instance,
-            "Running notify script {program} again, because a script of an earlier state finished after it; \
+            "Running {call} again, because a script of an earlier state finished after it; \
              `notify_wait 0` in `global_defs` disables this repetition"
         ),
     }

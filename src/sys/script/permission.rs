@@ -190,7 +190,7 @@ impl ScriptPermissions {
     /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.
     pub fn log(&self) {
         for (command, error) in self.refusals() {
-            warn!("Script {} {error} - disabling", command.argv.join(" "));
+            warn!("Script {command} {error} - disabling");
         }
         if self.runs_unchecked_as_root() {
             warn!("SECURITY VIOLATION - scripts are being executed but script_security not enabled.");
@@ -209,7 +209,7 @@ impl ScriptPermissions {
         if !self.known.contains_key(command) {
             let result = self.decide(command);
             if let Err(error) = &result {
-                warn!("Script {} {error} - disabling", command.argv.join(" "));
+                warn!("Script {command} {error} - disabling");
             }
             self.known.insert(command.clone(), result);
         }

@@ -84,8 +84,7 @@ impl Runner {
             let permission = match self.permissions.get(&command) {
                 Ok(permission) => permission,
                 Err(why) => {
-                    let program = command.argv.first().map_or("", String::as_str);
-                    return self.ready.push_back((id, reason(format_args!("{program} {why}"))));
+                    return self.ready.push_back((id, reason(format_args!("{command} {why}"))));
                 }
             };
             let mut launch = Launch::new(permission.clone(), command.argv.iter().skip(1).cloned().collect());

@@ -118,7 +118,7 @@ impl Scripts {
         self.failures.remove(&(script.subject, script.is_up));
         self.updates.push(ResumeUpdate::Queued(script.clone()));
         if let Some(replaced) = self.queue.push(script) {
-            info!("Script {} is superseded by a newer state change - not run", command_line(&replaced));
+            info!("{replaced} is superseded by a newer state change - not run");
         }
         self.start();
     }
@@ -133,7 +133,7 @@ impl Scripts {
             let permission = match self.permissions.get(&script.command) {
                 Ok(permission) => permission.clone(),
                 Err(refusal) => {
-                    warn!("Script {} {refusal} - not run", command_line(&script));
+                    warn!("{script} {refusal} - not run");
                     self.updates.push(ResumeUpdate::Dequeued(script));
                     self.queue.ended(id);
                     continue;
@@ -158,7 +158,7 @@ impl Scripts {
         let run = match result {
             Ok(run) => run,
             Err(error) => {
-                warn!("Script {} cannot be started: {error}", command_line(script));
+                warn!("{script} cannot be started: {error}");
                 return self.record_exit(id, None);
             }
         };
@@ -174,7 +174,7 @@ impl Scripts {
         self.queue.ended(id);
         let Some(result) = result else { return };
         let Some(failure) = ScriptFailure::of(&script.command, result.clone()) else { return };
-        warn!("Notify script {} {}", failure.program(), result.describe().reveal());
+        warn!("{script} {}", result.describe().reveal());
         if self.warns {
             self.failures.insert((script.subject, script.is_up), (script, failure));
         }
@@ -186,7 +186,7 @@ impl Scripts {
         for Running { script, group, .. } in
             self.running.values().filter(|running| running.script.subject == subject)
         {
-            warn!("Script {} reports an outdated state at shutdown; terminating it", command_line(script));
+            warn!("{script} reports an outdated state at shutdown; terminating it");
             group.end(Signal::SIGTERM);
         }
     }
@@ -234,15 +234,11 @@ impl Scripts {
             let is_overdue =
                 |_: &NotifyId, script: &mut Running| now.since(script.since.max(stopped)) >= limit;
             for (id, Running { script, group, .. }) in self.running.extract_if(is_overdue) {
-                warn!("Script {} is still running after child_wait_time; killing it", command_line(&script));
+                warn!("{script} is still running after child_wait_time; killing it");
                 group.end(Signal::SIGKILL);
                 self.queue.ended(id);
             }
             self.start();
         }
     }
-}
-
-fn command_line(script: &NotifyScript) -> String {
-    script.command.argv.join(" ")
 }

@@ -488,7 +488,7 @@ impl Pool {
         let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
         let subject = NotifySubject { pool: self.id, real: Some(plan.member.key()) };
-        record_and_run(subject, *is_alive, script.as_deref(), out);
+        record_and_run(subject, *is_alive, script.as_deref(), || plan.member.title(), out);
         out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
 
@@ -508,7 +508,12 @@ impl Pool {
         reals.chain([quorum]).map(|(real, state, up, down)| {
             [state, !state].map(|is_up| {
                 let command = if is_up { up } else { down }.cloned()?;
-                Some(NotifyScript { subject: NotifySubject { pool: self.id, real }, is_up, command })
+                Some(NotifyScript {
+                    subject: NotifySubject { pool: self.id, real },
+                    is_up,
+                    command,
+                    server: None,
+                })
             })
         })
     }
@@ -701,7 +706,13 @@ impl Pool {
         let (script, phrase) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
-        record_and_run(NotifySubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
+        record_and_run(
+            NotifySubject { pool: self.id, real: None },
+            self.has_quorum,
+            script.as_ref(),
+            || self.plan.title(),
+            out,
+        );
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.smtp_alert {
             let subject = format!("Virtualserver {name} - {phrase}");
@@ -753,7 +764,15 @@ pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
     Action::FifoLine(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
 }
 
-fn record_and_run(subject: NotifySubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+fn record_and_run(
+    subject: NotifySubject,
+    is_up: bool,
+    script: Option<&Command>,
+    server_name: impl FnOnce() -> String,
+    out: &mut Vec<Action>,
+) {
     out.push(Action::Record(NotifiedUpdate::State(subject, is_up)));
-    out.extend(script.cloned().map(|command| Action::Run(NotifyScript { subject, is_up, command })));
+    if let Some(command) = script.cloned() {
+        out.push(Action::Run(NotifyScript { subject, is_up, command, server: Some(server_name()) }));
+    }
 }

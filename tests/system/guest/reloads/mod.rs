@@ -155,8 +155,9 @@ fn at_shutdown_every_script_starts_and_gets_child_wait_time() {
         for call in ["end down queued", "end down slow", "start down endless"] {
             assert!(calls.iter().any(|known| known == call), "{call}: {calls:?}\n{log}");
         }
-        assert!(log.contains("up queued 600 reports an outdated state at shutdown"), "{log}");
-        assert!(log.contains("down endless 600 is still running after child_wait_time"), "{log}");
+        assert!(log.contains(":80/tcp reports an outdated state at shutdown"), "{log}");
+        assert!(log.contains(":82/tcp is still running after child_wait_time"), "{log}");
+        assert!(log.contains("quorum_down script ") && !log.contains("endless 600"), "{log}");
         assert!(!log.contains("did not stop in time"), "{log}");
     });
 }
