@@ -12,6 +12,7 @@ mod authentication_tests;
 mod block_tests;
 mod consequence;
 mod context;
+mod diagnostic;
 mod digest;
 mod draft;
 #[cfg(test)]
@@ -69,6 +70,7 @@ mod vanished_tests;
 mod variable_hint;
 
 pub use self::consequence::{Class, Consequence};
+pub use self::diagnostic::Diagnostic;
 pub use self::digest::digest;
 pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
@@ -82,7 +84,6 @@ pub use self::read::read_again;
 pub use self::read::{read, read_offline, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
-pub use self::secrets::{public_message, reply_line};
 pub use self::setting::Setting;
 pub use self::source::{
     FileSource, Sources, TooManyIds, Unreadable, config_ids, decode_password, format, read_file,

@@ -11,7 +11,7 @@ use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
-use super::secrets::{HIDDEN, mask, takes_secret};
+use super::secrets::{Disclosure, HIDDEN, Source, mask, takes_secret};
 use super::text::{Lines, Position};
 use super::variable_hint;
 
@@ -128,6 +128,13 @@ impl Recorded {
     }
 }
 
+/// What is known about a [`Problem`] besides its fields, which are stable API.
+#[derive(Clone, Debug)]
+pub(super) struct Classification {
+    pub(super) is_harmful: bool,
+    pub(super) disclosure: Disclosure,
+}
+
 /// Collects problems while a configuration is read.
 #[derive(Debug, Default)]
 pub(super) struct Problems {
@@ -137,6 +144,8 @@ pub(super) struct Problems {
     consequences: HashSet<Consequence>,
     /// The keywords that have a problem with their arguments.
     invalid_keywords: HashSet<&'static str>,
+    /// The logical lines whose values are secret according to the keyword tables.
+    secret_lines: HashSet<u32>,
 }
 
 impl Problems {
@@ -144,6 +153,11 @@ impl Problems {
     /// stored, so that a file of garbage cannot exhaust memory.
     pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
         self.add_related(position, kind, None);
+    }
+
+    /// Keeps the values on the line of `position` out of public messages.
+    pub(super) fn mark_secret(&mut self, position: Position) {
+        self.secret_lines.insert(position.line);
     }
 
     /// Whether part of the text could not be read. Other problems may then be spurious.
@@ -204,6 +218,7 @@ impl Problems {
     /// Adds the problems that another stage of reading the configuration has collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
+        self.secret_lines.extend(other.secret_lines);
         for found in other.found {
             self.record(found);
         }
@@ -226,13 +241,26 @@ impl Problems {
         self.into_classified(lines).0
     }
 
-    /// Returns all problems in input order, and for each whether it is harmful.
-    pub(super) fn into_classified(mut self, lines: &Lines) -> (Vec<Problem>, Vec<bool>) {
+    /// Keeps only the read errors of an incomplete text. Other problems may be caused by the missing part.
+    pub(super) fn retain_read_errors(&mut self) {
+        self.found.retain(|found| {
+            matches!(found.kind.consequence(), Consequence::ReadInPart | Consequence::IncludeFailed)
+        });
+    }
+
+    /// Returns all problems in input order, and the classification of each.
+    pub(super) fn into_classified(mut self, lines: &Lines) -> (Vec<Problem>, Vec<Classification>) {
         self.found.sort_by_key(|found| found.position);
         let classify = |found: &Recorded| {
             let problem = problem(lines, found)?;
             let is_harmful = found.is_harmful(problem.severity);
-            Some((problem, is_harmful))
+            let source = Source {
+                line: problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line),
+                keyword: found.keyword,
+                is_secret: self.secret_lines.contains(&found.position.line),
+            };
+            let disclosure = Disclosure::of(&found.kind, &source);
+            Some((problem, Classification { is_harmful, disclosure }))
         };
         self.found.iter().filter_map(classify).unzip()
     }

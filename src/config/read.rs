@@ -106,7 +106,7 @@ fn read_once(
     let mut problems = Problems::default();
     let mut lines = source::read(request, files, known, &mut problems);
     if problems.is_incomplete() {
-        return (Reading::incomplete(problems.into_problems(&lines)), true);
+        return (Reading::incomplete(problems, &lines), true);
     }
     let missing_namespace = request.namespace.filter(|namespace| !host.enter(namespace));
     if let Some(name) = missing_namespace {
@@ -132,7 +132,7 @@ fn read_once(
     context.problems.absorb(tree.into_problems());
     let all_problems_fatal = draft.global.all_problems_fatal;
     if context.problems.is_incomplete() {
-        return (Reading::incomplete(problems.into_problems(&lines)), true);
+        return (Reading::incomplete(problems, &lines), true);
     }
     validate::check_script_permissions(&mut draft, &mut context);
     let has_block = draft.has_block;
@@ -141,9 +141,9 @@ fn read_once(
     let namespace_unavailable = context.namespace_unavailable;
     let wants_copy = update.base.global().reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());
-    let (problems, harmful) = problems.into_classified(&lines);
+    let (problems, classifications) = problems.into_classified(&lines);
     let mut reading = Reading::new(Some(update), problems, all_problems_fatal, namespace_unavailable);
-    reading.harmful = harmful;
+    reading.classifications = classifications;
     reading.text_digest = digest(lines.file_texts());
     reading.has_block = has_block;
     reading.copy = copy;

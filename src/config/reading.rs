@@ -3,10 +3,12 @@
 use vrrpd_model::config::Model;
 
 use super::consequence::{Class, Consequence};
+use super::diagnostic::Diagnostic;
 use super::incremental::Origin;
-use super::problem::Problem;
+use super::problem::{Classification, Problem, Problems};
 use super::problem_kind::ProblemKind;
 use super::source::Sources;
+use super::text::Lines;
 
 /// Exit status when a mandatory argument is missing or the configuration cannot run.
 const EXIT_CONFIG: u8 = 2;
@@ -33,8 +35,8 @@ pub struct Reading<M = Model> {
     all_problems_fatal: bool,
     /// The network namespace cannot be entered, so the configuration could not be checked against it.
     namespace_unavailable: bool,
-    /// Whether each of `problems` is harmful. Problems without an entry are.
-    pub(super) harmful: Vec<bool>,
+    /// One entry for each of `problems`, except those that a caller has appended.
+    pub(super) classifications: Vec<Classification>,
     /// See [`Self::text_digest`].
     pub(super) text_digest: u64,
     pub(super) has_block: bool,
@@ -77,7 +79,7 @@ impl<M> Reading<M> {
             namespace_unavailable,
             copy: None,
             origins: Vec::new(),
-            harmful: Vec::new(),
+            classifications: Vec::new(),
             text_digest: 0,
             has_block: false,
             sources: Sources::default(),
@@ -86,11 +88,10 @@ impl<M> Reading<M> {
 
     /// Creates the parse result for a configuration that could be read only in part. It holds only the read errors,
     /// because other problems may be caused by the missing text.
-    pub(super) fn incomplete(mut problems: Vec<Problem>) -> Self {
-        problems.retain(|problem| {
-            matches!(problem.consequence, Consequence::ReadInPart | Consequence::IncludeFailed)
-        });
-        Self::new(None, problems, false, false)
+    pub(super) fn incomplete(mut problems: Problems, lines: &Lines) -> Self {
+        problems.retain_read_errors();
+        let (problems, classifications) = problems.into_classified(lines);
+        Self { classifications, ..Self::new(None, problems, false, false) }
     }
 
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
@@ -101,7 +102,7 @@ impl<M> Reading<M> {
             origins: self.origins,
             all_problems_fatal: self.all_problems_fatal,
             namespace_unavailable: self.namespace_unavailable,
-            harmful: self.harmful,
+            classifications: self.classifications,
             text_digest: self.text_digest,
             has_block: self.has_block,
             sources: self.sources,
@@ -111,15 +112,21 @@ impl<M> Reading<M> {
     /// Returns the problems because of which the daemon does not do what the configuration asks for: disabled scripts,
     /// and errors other than those that only report a default or a setting that cannot apply.
     pub fn harmful_problems(&self) -> impl Iterator<Item = &Problem> {
-        let flags = self.harmful.iter().copied().chain(std::iter::repeat(true));
-        self.problems.iter().zip(flags).filter_map(|(problem, is_harmful)| is_harmful.then_some(problem))
+        self.diagnostics().filter(Diagnostic::is_harmful).map(|diagnostic| diagnostic.problem())
+    }
+
+    /// Returns the problems with the forms in which the daemon may show them. This is not stable API.
+    #[doc(hidden)]
+    pub fn diagnostics(&self) -> impl Iterator<Item = Diagnostic<'_>> {
+        let problems = self.problems.iter().enumerate();
+        problems.map(|(index, problem)| Diagnostic::new(problem, self.classifications.get(index)))
     }
 
     /// Removes the warnings that do not apply to a daemon that runs under the name `keepalived`.
     pub fn assume_keepalived_name(&mut self) {
         let code = ProblemKind::NamesKeepalived { place: None }.code();
         let mut problems = self.problems.iter();
-        self.harmful.retain(|_| problems.next().is_some_and(|problem| problem.code != code));
+        self.classifications.retain(|_| problems.next().is_some_and(|problem| problem.code != code));
         self.problems.retain(|problem| problem.code != code);
     }
 

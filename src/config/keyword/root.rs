@@ -57,7 +57,7 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         Row::entries("linkbeat_interfaces", "{ <interface> [MII|ETHTOOL|IOCTL] ... }", linkbeat),
         Row::entries("interface_up_down_delays", "{ <interface> <down> [<up>] ... }", up_down_delay),
         Row::opens("garp_group", "{ ... }", &GARP_GROUP, garp_group),
-        Row::opens("SSL", "{ ... }", &SSL, ssl),
+        Row::opens("SSL", "{ ... }", &SSL, ssl).secret(),
         Row::opens("track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_is_fatal(),
         Row::opens("vrrp_track_file", "<name> { ... }", &TRACK_FILE, track_file).bare_is_fatal(),
         Row::opens("vrrp_track_process", "<name> { ... }", &VRRP_TRACK_PROCESS, track_process)

@@ -100,6 +100,8 @@ pub(super) struct Keyword<D: 'static> {
     bare: Bare,
     /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
+    /// The keyword's arguments and block may contain secrets, so public messages must not quote them.
+    is_secret: bool,
     /// For a deprecated keyword, the advice in its warning.
     deprecation: Option<&'static str>,
     /// Called when the keyword's block is opened, before its content is parsed.
@@ -108,7 +110,7 @@ pub(super) struct Keyword<D: 'static> {
 
 impl<D> Keyword<D> {
     const fn new(name: &'static str, usage: &'static str, takes: Syntax<D>, bare: Bare) -> Self {
-        Self { name, usage, takes, bare, once: false, deprecation: None, opened: None }
+        Self { name, usage, takes, bare, once: false, is_secret: false, deprecation: None, opened: None }
     }
 
     pub(super) const fn flag(name: &'static str, set: fn(&mut D)) -> Self {
@@ -152,7 +154,9 @@ impl<D> Keyword<D> {
 
     /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
     pub(super) const fn script(name: &'static str, set: fn(&mut D, Option<Box<Located<Command>>>)) -> Self {
-        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal).non_repeatable()
+        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal)
+            .non_repeatable()
+            .secret()
     }
 
     pub(super) const fn entries(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
@@ -197,6 +201,12 @@ impl<D> Keyword<D> {
     /// Makes repeating the keyword an error.
     pub(super) const fn non_repeatable(mut self) -> Self {
         self.once = true;
+        self
+    }
+
+    /// Keeps the keyword's arguments and block out of public messages.
+    pub(super) const fn secret(mut self) -> Self {
+        self.is_secret = true;
         self
     }
 
@@ -323,10 +333,17 @@ impl<D> Table<D> {
             return;
         }
         let Some(row) = self.find(word) else {
+            // The block may be a misspelled `authentication`.
+            for child in statement.children() {
+                mark_secret(child, context);
+            }
             return context
                 .problems
                 .add(statement.position(), self.unknown(statement, context.block_of_keyword));
         };
+        if row.is_secret {
+            mark_secret(statement, context);
+        }
         if row.once {
             let position = statement.position();
             let first = *seen.entry(row.name).or_insert(position);
@@ -403,6 +420,14 @@ impl<D> Table<D> {
         };
         context.problems.add_for_keyword(statement.position(), problem, row.name);
         false
+    }
+}
+
+/// Marks the lines of a statement and of its block as secret.
+fn mark_secret(statement: &Statement, context: &mut Context<'_>) {
+    context.problems.mark_secret(statement.position());
+    for child in statement.children() {
+        mark_secret(child, context);
     }
 }
 

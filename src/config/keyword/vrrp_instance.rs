@@ -113,8 +113,8 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         })
         .bare_is_error(),
-        Row::block("authentication", &AUTHENTICATION),
-        Row::block("auth_hmac", &AUTH_HMAC).when_opened(|d, statement, _| {
+        Row::block("authentication", &AUTHENTICATION).secret(),
+        Row::block("auth_hmac", &AUTH_HMAC).secret().when_opened(|d, statement, _| {
             d.hmac.get_or_insert_with(|| HmacDraft::new(statement.position()));
         }),
         // Addresses.

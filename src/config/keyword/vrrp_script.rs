@@ -26,7 +26,7 @@ const MAX_MICROS: i64 = 4_294_000_000;
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
-        Row::words("script", "<command>", script).bare_is_allowed(),
+        Row::words("script", "<command>", script).secret().bare_is_allowed(),
         Row::words("probe", probe::USAGE, |d, l| {
             d.probes.get_or_insert_default().push(probe::parse(l)?);
             Ok(())

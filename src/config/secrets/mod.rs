@@ -1,15 +1,15 @@
 //! Finds the parts of configuration lines and messages that may be secret, so that diagnostics can omit them.
 
-mod messages;
+mod disclosure;
 
 use std::iter::repeat_n;
 use std::ops::Range;
 
-pub use self::messages::{public_message, reply_line};
+pub(super) use self::disclosure::{Disclosure, Source, is_keyword};
 use super::text::is_blank;
 
 /// Replaces each byte of a secret, so that offsets stay valid.
-const MASK: char = '*';
+pub(super) const MASK: char = '*';
 /// Replaces a whole word or the rest of a line.
 pub(super) const HIDDEN: &str = "<hidden>";
 

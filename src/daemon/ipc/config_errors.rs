@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{Consequence, Reading, digest, public_message};
+use vrrpd_config::{Consequence, Diagnostic, Reading, digest};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
@@ -38,7 +38,7 @@ impl ErrorBaseline {
         let known = self.digests();
         for problem in &mut reading.problems {
             if let Consequence::EndsReload(class) = problem.consequence
-                && Entry::of(problem, Instant::ZERO).is_among(&known)
+                && Entry::of(problem, String::new(), Instant::ZERO).is_among(&known)
             {
                 problem.consequence = Consequence::Reported(class);
             }
@@ -68,15 +68,14 @@ struct Entry {
 }
 
 impl Entry {
-    fn of(problem: &vrrpd_config::Problem, now: Instant) -> Self {
+    fn of(problem: &vrrpd_config::Problem, public_text: String, now: Instant) -> Self {
         let code = problem.code;
         let words = || problem.excerpt.iter().flat_map(|excerpt| excerpt.line.split_whitespace());
         Self {
             file: problem.file.display().to_string(),
             line: problem.line,
             text: problem.text.clone(),
-            public_text: public_message(problem)
-                .unwrap_or_else(|| format!("{code} (details hidden because the line may contain a secret)")),
+            public_text,
             source_digest: digest(words().chain([code])),
             is_check: code == "script" && words().any(|word| matches!(word, "vrrp_script" | "misc_path")),
             since: now,
@@ -104,7 +103,10 @@ impl Entry {
 impl ConfigErrors {
     /// Selects the errors of a configuration that was read at `now`.
     pub(crate) fn of<M>(reading: &Reading<M>, now: Instant) -> Self {
-        let entries = reading.harmful_problems().map(|problem| Entry::of(problem, now)).collect();
+        let mut entries = Vec::new();
+        for error in reading.diagnostics().filter(Diagnostic::is_harmful) {
+            entries.push(Entry::of(error.problem(), error.public_message(), now));
+        }
         Self { entries, text_digest: reading.text_digest() }
     }
 

@@ -29,7 +29,7 @@ impl UrlDraft {
 }
 
 const COMMON: [Row; 10] = [
-    Row::words("path", "<path>", |d, l| set_string(&mut d.path, l)),
+    Row::words("path", "<path>", |d, l| set_string(&mut d.path, l)).secret(),
     Row::words("digest", "<32 hexadecimal digits>", digest).non_repeatable(),
     Row::words("status_code", "<code>[-<code>] ...", status_code).bare_is_allowed(),
     Row::words("virtualhost", "<name>", |d, l| set_string(&mut d.url.virtualhost, l)).bare_is_error(),

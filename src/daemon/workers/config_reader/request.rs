@@ -178,7 +178,7 @@ impl ReadRequest {
 
     fn evaluate(self, (reading, shortage): Parsed, before_lookups: impl FnOnce()) -> ReadResult {
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
-        let mut messages = reading.problems.iter().map(Message::of).collect();
+        let mut messages = reading.diagnostics().map(Message::of).collect();
         let sources = reading.sources().clone();
         let errors = ConfigErrors::of(&reading, kernel::now());
         let mut result = self.validate(reading, &mut messages);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
-use vrrpd_config::{BaseModel, Problem, ServerUpdate, Sources, reply_line};
+use vrrpd_config::{BaseModel, Diagnostic, ServerUpdate, Sources};
 use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
@@ -53,8 +53,8 @@ pub(super) struct Message {
 }
 
 impl Message {
-    pub(super) fn of(problem: &Problem) -> Self {
-        Self { logged: problem.to_string(), reply: reply_line(problem), is_reason: false }
+    pub(super) fn of(diagnostic: Diagnostic<'_>) -> Self {
+        Self { logged: diagnostic.problem().to_string(), reply: diagnostic.reply_line(), is_reason: false }
     }
 
     pub(super) fn warning(text: String) -> Self {

@@ -1,0 +1,136 @@
+//! The forms in which the daemon shows a configuration problem outside its log.
+
+use vrrpd_model::text::may_contain_arguments;
+
+use crate::problem::{Classification, Problem};
+use crate::secrets::{Disclosure, MASK, is_keyword};
+
+/// A configuration problem, with what may be shown of it.
+#[derive(Clone, Copy, Debug)]
+pub struct Diagnostic<'r> {
+    problem: &'r Problem,
+    is_harmful: bool,
+    disclosure: &'r Disclosure,
+}
+
+impl<'r> Diagnostic<'r> {
+    /// A problem without a classification counts as harmful and secret.
+    pub(crate) fn new(problem: &'r Problem, classification: Option<&'r Classification>) -> Self {
+        match classification {
+            Some(known) => Self { problem, is_harmful: known.is_harmful, disclosure: &known.disclosure },
+            None => Self { problem, is_harmful: true, disclosure: &Disclosure::CodeOnly },
+        }
+    }
+
+    /// Returns the problem, whose message may quote a secret.
+    pub fn problem(&self) -> &'r Problem {
+        self.problem
+    }
+
+    /// See [`Reading::harmful_problems`](crate::Reading::harmful_problems).
+    pub fn is_harmful(&self) -> bool {
+        self.is_harmful
+    }
+
+    /// Returns the message for the status, which every local user can read.
+    pub fn public_message(&self) -> String {
+        let Problem { code, text, suggestion, .. } = self.problem;
+        match (self.disclosure, suggestion) {
+            (Disclosure::Message, Some(word)) => format!("{text} (did you mean `{word}`?)"),
+            (Disclosure::Message, None) => text.clone(),
+            (Disclosure::Summary(summary), _) => summary.clone(),
+            (Disclosure::CodeOnly, _) => {
+                format!("{code} (details hidden because the line may contain a secret)")
+            }
+        }
+    }
+
+    /// Formats the problem for the operator who runs `vrrpd reload`. Deployment tools record that output, so a
+    /// message that is not public quotes only keywords and paths.
+    pub fn reply_line(&self) -> String {
+        let problem = self.problem;
+        if *self.disclosure == Disclosure::Message {
+            return problem.to_string();
+        }
+
+        let line = problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line);
+        let mut parts = Vec::new();
+        for (index, part) in problem.text.split('`').enumerate() {
+            let is_quoted = index % 2 == 1;
+            parts.push(if is_quoted && may_be_secret(part, line) { "..." } else { part });
+        }
+
+        let suggestion = problem.suggestion.clone().filter(|word| !may_contain_arguments(word));
+        Problem { text: parts.join("`"), suggestion, ..problem.clone() }.to_string()
+    }
+}
+
+/// Whether `word`, which a message quotes, is a value from the configuration's `line`.
+fn may_be_secret(word: &str, line: &str) -> bool {
+    let is_path = word.starts_with('/') && !may_contain_arguments(word);
+    let is_syntax = is_keyword(word) || matches!(word, "\"" | "{" | "}");
+    // A word that has been masked, escaped or expanded is no longer found in its line.
+    let is_from_line = line.contains(word) || word.contains([MASK, '\\']) || line.contains('$');
+    is_from_line && !is_path && !is_syntax
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Request, read};
+
+    /// Returns both forms of each problem on line 2 of `text`.
+    fn messages(text: &str) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), text).unwrap();
+
+        let mut messages = Vec::new();
+        for diagnostic in read(&Request::offline(file.path())).diagnostics() {
+            if diagnostic.problem().line == 2 {
+                messages.extend([diagnostic.reply_line(), diagnostic.public_message()]);
+            }
+        }
+        messages.join("\n")
+    }
+
+    fn messages_in_script(line: &str) -> String {
+        messages(&format!("vrrp_script db {{\n{line}\n}}\n"))
+    }
+
+    #[test]
+    fn the_values_of_a_secret_keyword_are_hidden_however_harmless_the_line_looks() {
+        for text in [
+            "vrrp_service db { params {\npin 1 hunter2\n}\n}\n",
+            "vrrp_instance web { auth_hmac {\nmode hunter2\n}\n}\n",
+            "SSL {\nhunter2\n}\n",
+        ] {
+            let shown = messages(text);
+            assert!(!shown.is_empty() && !shown.contains("hunter2"), "{text}: {shown}");
+        }
+    }
+
+    #[test]
+    fn no_part_of_a_value_that_may_be_secret_is_quoted() {
+        let lines = [
+            "interval https://10.0.0.9/hunter2",
+            "interval https://u:x@10.0.0.9/hunter2",
+            "interval https://10.0.0.9/hunter2\u{7}",
+            "interval REDISCLI_AUTH=hunter2",
+            "probe htp://10.0.0.9/hunter2?k=x",
+            "probe 10.0.0.9/hunter2",
+        ];
+        let texts = lines.map(messages_in_script);
+        assert!(texts.iter().all(|text| text.contains("`...`") && !text.contains("hunter2")), "{texts:#?}");
+    }
+
+    #[test]
+    fn ordinary_values_and_suggested_keywords_are_quoted() {
+        for (line, expected) in [
+            ("interval stopwatch", "`stopwatch`"),
+            ("script \"/bin/true", "missing closing `\"`"),
+            ("scirpt /bin/passwd", "did you mean `script`?"),
+        ] {
+            let text = messages_in_script(line);
+            assert!(text.contains(expected), "{text}");
+        }
+    }
+}
