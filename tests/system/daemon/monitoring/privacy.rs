@@ -1,9 +1,10 @@
-//! Which clients see the output of scripts and agents, and the queries of URLs.
+//! Which clients see the output of scripts and agents, script arguments, URL queries and secret configuration values.
 
 use std::fs::{self, Permissions};
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -21,6 +22,9 @@ use crate::harness::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(30);
 const SECRET: &str = "hunter2";
+/// Marks script arguments and configuration values, which not even root sees in the status.
+const ARGUMENT: &str = "marker-a";
+const VALUE: &str = "marker-v";
 const UNPRIVILEGED: u32 = 65_534;
 /// The ID of the group `daemon`.
 const CONTROL_GROUP: u32 = 1;
@@ -28,7 +32,7 @@ const LISTENER: &str = "10.0.0.1:9165";
 
 fn configuration(globals: &str, blocks: &str) -> String {
     format!(
-        "global_defs {{\nscript_user root\ncontrol_group daemon\nmetrics {LISTENER}\n\
+        "global_defs {{\nscript_user root\ncontrol_group daemon\nwarn_on_notify_failure\nmetrics {LISTENER}\n\
          nodes {LISTENER} 10.0.0.2:9165\n{globals}\n}}\n{blocks}"
     )
 }
@@ -38,6 +42,19 @@ fn tracking(name: &str, vrid: u8, test: &str) -> String {
     format!(
         "vrrp_script {name} {{\n{test}\ninterval 1\ntimeout 10\n}}\nvrrp_instance {name} {{\ninterface eth0\n\
          virtual_router_id {vrid}\nvirtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\ntrack_script {{\n{name}\n}}\n}}\n"
+    )
+}
+
+/// Returns an instance with passwords, a notify script that fails, and one that outlasts the shutdown.
+fn instance_with_secrets(directory: &Path) -> String {
+    let failing = executable(directory, "failing", &format!("echo {SECRET} >&2; exit 3"));
+    let endless = executable(directory, "endless", "test -e $0.ran || { touch $0.ran; exec sleep 600; }");
+    let (failing, endless) = (failing.display(), endless.display());
+    format!(
+        "child_wait_time 1\nvrrp_instance db {{\ninterface eth0\nvirtual_router_id 53\nvirtual_ipaddress {{\n10.0.0.53/24\n}}\n\
+         authentication {{\nauth_type PASS\nauth_pass {VALUE}\n{VALUE} wrapped\n}}\n\
+         notify \"{failing} {ARGUMENT}\"\nnotify_stop \"{endless} {ARGUMENT}\"\n\
+         notify_fault \"/absent {ARGUMENT}\"\n}}\n"
     )
 }
 
@@ -82,6 +99,7 @@ fn assert_private(lab: &Lab, node: &Node, name: &str, secret: &str) {
     }
     for view in views {
         assert!(!view.is_empty() && !view.contains(secret), "{view}");
+        assert!(!view.contains(ARGUMENT) && !view.contains(VALUE), "{view}");
     }
 }
 
@@ -96,10 +114,12 @@ fn metrics_file(node: &Node) -> String {
 fn check_output_and_url_queries_are_private_until_they_are_published() {
     let (lab, directory) = (Lab::new(2), sandbox::directory());
     let script = executable(directory.path(), "check", &format!("echo {SECRET} >&2; test ! -e $0.fails"));
-    let blocks = tracking("web", 51, &format!("script {}", script.display()))
-        + &tracking("api", 52, &format!("probe http://127.0.0.1/up?key={SECRET}"));
+    let blocks = tracking("web", 51, &format!("script \"{} {ARGUMENT}\"", script.display()))
+        + &tracking("api", 52, &format!("probe http://127.0.0.1/up?key={SECRET}"))
+        + &instance_with_secrets(directory.path());
     let node = start(&lab, &blocks);
     node.wait_for_log("(web) Entering BACKUP STATE");
+    node.wait_for_log(&format!("failing exited with status 3: {SECRET}"));
     assert_private(&lab, &node, "api", SECRET);
 
     let mut watcher = local_request(&node, "/v1/events?health=1").stdout(Stdio::piped()).spawn().unwrap();
@@ -114,6 +134,9 @@ fn check_output_and_url_queries_are_private_until_they_are_published() {
 
     // From here on, only the history file has the script's output.
     node.stop(LIMIT);
+    node.wait_for_log("endless is still running after child_wait_time");
+    node.wait_for_log("(db) notify_stop script ");
+    node.assert_logged(ARGUMENT, 0);
     fs::remove_file(script.with_extension("fails")).unwrap();
     node.restart();
     assert_private(&lab, &node, "web", SECRET);
@@ -145,7 +168,7 @@ mod in_guest {
             let real = |number: u8, seconds: u8| {
                 let path = script.display();
                 format!(
-                    "real_server 10.0.0.{number} 80 {{\nMISC_CHECK {{\nmisc_path \"{path} {seconds}\"\nmisc_timeout 2\n}}\n}}\n"
+                    "real_server 10.0.0.{number} 80 {{\nMISC_CHECK {{\nmisc_path \"{path} {seconds} {ARGUMENT}\"\nmisc_timeout 2\n}}\n}}\n"
                 )
             };
             let reals = real(7, 0) + &real(8, 60);
