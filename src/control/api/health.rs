@@ -7,6 +7,7 @@ use vrrpd_model::text::Secret;
 use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 
 use super::common::{Timestamp, WallClock};
+use super::verdict::Verdict;
 use super::vip::VipStatus;
 
 /// The current problems of a node, or those that concern the requested instances and virtual servers.
@@ -23,16 +24,6 @@ pub struct Health {
 pub(crate) struct HealthEvent {
     /// The new verdict and all current problems.
     pub(crate) health: Health,
-}
-
-/// The severity of the worst problem.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Verdict {
-    #[default]
-    Ok,
-    Warning,
-    Critical,
 }
 
 /// A current health problem.
@@ -86,35 +77,6 @@ impl Health {
         let mut codes = HashSet::new();
         let all = self.problems.iter().enumerate();
         all.filter(|(index, one)| codes.insert(&one.code) || *index < limit).map(|(_, one)| one).collect()
-    }
-}
-
-impl Verdict {
-    /// Returns the first word of a monitoring plugin's output.
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Ok => "OK",
-            Self::Warning => "WARNING",
-            Self::Critical => "CRITICAL",
-        }
-    }
-
-    /// Returns the exit status of a monitoring plugin.
-    pub fn exit_status(self) -> u8 {
-        match self {
-            Self::Ok => 0,
-            Self::Warning => 1,
-            Self::Critical => 2,
-        }
-    }
-}
-
-impl From<Severity> for Verdict {
-    fn from(severity: Severity) -> Self {
-        match severity {
-            Severity::Warning => Self::Warning,
-            Severity::Critical => Self::Critical,
-        }
     }
 }
 

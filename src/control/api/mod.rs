@@ -10,6 +10,7 @@ mod reply;
 mod selector;
 mod services;
 mod status;
+mod verdict;
 mod vip;
 mod virtual_servers;
 mod wait;
@@ -19,7 +20,7 @@ pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServe
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
 pub(crate) use common::{WallClock, state_name};
 pub(crate) use health::HealthEvent;
-pub use health::{Health, Object, Problem, Verdict};
+pub use health::{Health, Object, Problem};
 pub use monitors::{Check, Monitors, TrackFile, TrackProcess};
 pub use nodes::{ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
 pub(crate) use reply::SCHEMA;
@@ -33,6 +34,7 @@ pub use status::{
     NodeExplanation, PendingService, Reload, Weight,
 };
 pub(crate) use status::{Unavailable, takeovers};
+pub use verdict::Verdict;
 pub use vip::{VipStatus, VipVerdict};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use super::common::Timestamp;
-use super::health::Verdict;
+use super::verdict::Verdict;
 use super::vip::VipStatus;
 
 /// All nodes, as this node last saw them.

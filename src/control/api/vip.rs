@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::health::Verdict;
+use super::verdict::Verdict;
 
 /// The state of an instance's VIPs in the whole cluster, as far as this node can observe it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

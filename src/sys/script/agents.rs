@@ -18,6 +18,7 @@ use vrrpd_proto::track::Outcome;
 
 use super::group::Group;
 use super::orphan::Orphan;
+use super::pipe_ends::WORKER_VARIABLE;
 use super::runner::outcome;
 use super::spawn::Launch;
 use super::starter::Starter;
@@ -27,8 +28,6 @@ use super::{ScriptPermission, systemd};
 
 /// `OCF_ROOT`, where agents find their shell library.
 const ROOT: &str = "/usr/lib/ocf";
-/// Environment variable with the pid of the worker that started an agent.
-pub const WORKER_VARIABLE: &str = "VRRPD_WORKER";
 /// Environment variable with the name of the service.
 pub const SERVICE_VARIABLE: &str = "OCF_RESOURCE_INSTANCE";
 /// Exit status with which a fence agent reports that a node is off.

@@ -11,9 +11,10 @@ use vrrpd_model::units::any_bytes::word_of;
 
 use super::exec::{CommandLine, StringArray};
 use super::permission::SHELL;
-use super::spawn::{Launch, OWN_EXECUTABLE};
 use super::{ScriptPermission, role};
 
+/// The running binary, even after an upgrade has replaced its file.
+pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
 /// Environment variables that could subvert the shell or loader of another user's program.
 const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
 /// systemd's variables for vrrpd's unit. A service that inherits them behaves as that unit's main process.
@@ -40,13 +41,17 @@ pub(super) struct ExecStrings {
 impl ExecStrings {
     /// # Errors
     /// A string contains a null byte.
-    pub(super) fn of(launch: &Launch) -> io::Result<Self> {
-        let [role, kind] = role::arguments(&launch.permission);
-        let variables = launch.variables.iter().map(|(name, value)| variable(name.as_ref(), value.as_ref()));
+    pub(super) fn new(
+        permission: &ScriptPermission,
+        args: &[String],
+        variables: &[(String, String)],
+    ) -> io::Result<Self> {
+        let [role, kind] = role::arguments(permission);
+        let variables = variables.iter().map(|(name, value)| variable(name.as_ref(), value.as_ref()));
         Ok(Self {
-            program: c_string(&launch.permission.program)?,
-            called: c_string(&launch.permission.called)?,
-            args: launch.args.iter().map(|arg| c_string(word_of(arg))).collect::<io::Result<_>>()?,
+            program: c_string(&permission.program)?,
+            called: c_string(&permission.called)?,
+            args: args.iter().map(|arg| c_string(word_of(arg))).collect::<io::Result<_>>()?,
             shell: c_string(SHELL)?,
             wrapper: [c_string(OWN_EXECUTABLE)?, c_string(role)?, c_string(kind)?],
             variables: variables.collect::<io::Result<_>>()?,

@@ -1,6 +1,6 @@
 //! Selects the line of an agent's standard error that explains a failure, in constant memory.
 
-use super::stderr::{Excerpt, printable};
+use super::excerpt::{Excerpt, printable};
 
 /// The prefix with which OCF agents mark the reason of a failure.
 const PREFIX: &[u8] = b"ocf-exit-reason:";

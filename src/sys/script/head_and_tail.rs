@@ -2,7 +2,7 @@
 
 use vrrpd_model::text::visible_within;
 
-use super::stderr::Excerpt;
+use super::excerpt::Excerpt;
 
 /// Number of bytes that are kept from each end of the output.
 const KEPT: usize = 512;

@@ -5,15 +5,24 @@ use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use nix::unistd::{Pid, geteuid};
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::WORKER_VARIABLE;
 use super::drain::{Drain, open_reader};
-use super::stderr::{MARKED_MODE, STANDBY_DELAY, STDERR_MODE};
 
+/// Environment variable with the pid of the worker that started an agent.
+pub const WORKER_VARIABLE: &str = "VRRPD_WORKER";
+/// File mode that marks a child's standard error pipe; ordinary pipes have 0600. A restarted worker process finds the
+/// pipe by this mode among the descriptors of a running agent.
+pub const STDERR_MODE: u32 = 0o666;
+/// The complete mode of the pipe. The sticky bit distinguishes it from a pipe that another program has made public.
+pub(super) const MARKED_MODE: u32 = STDERR_MODE | 0o1000;
+/// Run time after which a check gets a drain that stands by in case this process is killed. Most checks exit sooner, and
+/// so cost no second process. [`drain_abandoned_pipes`] covers the time before.
+pub(super) const STANDBY_DELAY: Duration = Duration::from_millis(250);
 /// Standard error, standard output, and the descriptors in which shells save them during a redirection.
 const DESCRIPTORS: [u8; 4] = [2, 1, 10, 11];
 

@@ -11,8 +11,8 @@ use std::process::Command;
 use vrrpd_host::init_script;
 
 use super::exec::CANNOT_EXECUTE;
+use super::exec_failure::exec_failure;
 use super::permission::SHELL;
-use super::spawn::exec_failure;
 use super::{ScriptPermission, agent_environment};
 
 /// The first argument that makes vrrpd act as the wrapper that executes a script.

@@ -3,22 +3,18 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
-use std::path::Path;
 use std::process::ExitStatus;
 
 use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
-use vrrpd_host::script::BadHeader;
 use vrrpd_model::text::Secret;
 
 use super::ScriptPermission;
 use super::child::Child;
 use super::exec::{CANNOT_EXECUTE, Exec, Executed};
+use super::exec_failure::exec_failure;
 use super::exec_strings::ExecStrings;
 use super::group::Group;
-
-/// The running binary, even after an upgrade has replaced its file.
-pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
 /// Everything that is needed to start a script or agent. Streams that are not given go to `/dev/null`.
 pub(crate) struct Launch {
@@ -44,7 +40,7 @@ impl Launch {
         let null = File::options().read(true).write(true).open("/dev/null")?;
         let (stdin, mut stderr) =
             (self.stdin.as_ref().unwrap_or(&null), self.stderr.as_ref().unwrap_or(&null));
-        let strings = ExecStrings::of(self)?;
+        let strings = ExecStrings::new(&self.permission, &self.args, &self.variables)?;
         let (command, fallbacks) = strings.commands(&self.permission);
         let exec = Exec {
             command,
@@ -66,19 +62,6 @@ impl Launch {
         }
         Ok(Leader { child, group, executed })
     }
-}
-
-/// Explains why `execve` has failed. The kernel reports a missing interpreter as if the script were missing.
-pub(super) fn exec_failure(program: &Path, error: &io::Error) -> String {
-    let cause = match BadHeader::of(program).filter(BadHeader::prevents_execution) {
-        Some(header) => format!("it {header}"),
-        // This process may not be allowed to read the script of another user.
-        None if error.kind() == io::ErrorKind::NotFound && program.try_exists().unwrap_or(true) => {
-            "it or its interpreter is missing, or it has CRLF line ends; `vrrpd -t` shows which".to_owned()
-        }
-        None => error.to_string(),
-    };
-    format!("cannot execute {}: {cause}", program.display())
 }
 
 /// A child process that leads its own process group.

@@ -22,23 +22,14 @@ use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::text::Secret;
 
 use super::drain::{Drain, open_reader};
+use super::excerpt::Excerpt;
 use super::exit_reason::ExitReason;
 use super::head_and_tail::HeadAndTail;
-use super::pipe_ends::drains_of;
+use super::pipe_ends::{MARKED_MODE, STANDBY_DELAY, drains_of};
 
-/// File mode that marks a child's standard error pipe; ordinary pipes have 0600. A restarted worker process finds the
-/// pipe by this mode among the descriptors of a running agent.
-pub const STDERR_MODE: u32 = 0o666;
-/// The complete mode of the pipe. The sticky bit distinguishes it from a pipe that another program has made public.
-pub(super) const MARKED_MODE: u32 = STDERR_MODE | 0o1000;
-/// Run time after which a check gets a drain that stands by in case this process is killed. Most checks exit sooner, and
-/// so cost no second process. [`super::drain_abandoned_pipes`] covers the time before.
-pub(super) const STANDBY_DELAY: Duration = Duration::from_millis(250);
 /// Limit on the checks whose standard error is captured at once; that of further checks is discarded. Linux shrinks new
 /// pipes once a user has 1,024.
 const MAX_CAPTURES: usize = 256;
-/// Maximum number of characters that are logged from a line of a child's standard error.
-const SHOWN: usize = 200;
 /// The capacity of a pipe in bytes.
 const PIPE: usize = 65_536;
 /// Pause after a full pipe was read, so that a flood of output cannot use up the CPU and delay adverts.
@@ -49,14 +40,6 @@ static PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
     let files = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(soft, _)| soft);
     Semaphore::new(usize::try_from(files / 16).map_or(MAX_CAPTURES, |share| share.min(MAX_CAPTURES)))
 });
-
-/// Selects one line for the log from a child's standard error of any length.
-pub(crate) trait Excerpt: Default {
-    /// Feeds in the next bytes of the child's output.
-    fn push(&mut self, bytes: &[u8]);
-    /// Returns the line of the child's output that was kept for the log, truncated and with control characters escaped.
-    fn into_line(self) -> Option<String>;
-}
 
 /// The standard error of one child. All functions must be called inside a tokio runtime.
 #[derive(Debug)]
@@ -230,19 +213,6 @@ fn read_burst(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io:
         }
     }
     PipeState::More
-}
-
-/// Truncates a long line, and escapes control characters, line separators and bidirectional overrides.
-pub(super) fn printable(line: &str) -> String {
-    let mut shown = String::new();
-    for c in line.chars().take(SHOWN) {
-        let needs_escape = c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if needs_escape { shown.extend(c.escape_default()) } else { shown.push(c) }
-    }
-    if line.chars().nth(SHOWN).is_some() {
-        shown.push_str("...");
-    }
-    shown
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::{Error, systemctl};
+use super::error::Error;
+use super::systemctl;
 
 const DIRECTORY: &str = "/run/systemd/system";
 const FILE_NAME: &str = "50-vrrpd.conf";

@@ -20,8 +20,9 @@ use vrrpd_proto::takeover::services::{Task, ocf};
 use self::error::Error;
 use self::systemctl::{Job, State};
 use super::ScriptPermission;
+use super::exec_strings::OWN_EXECUTABLE;
 use super::group::Group;
-use super::spawn::{Launch, OWN_EXECUTABLE};
+use super::spawn::Launch;
 use super::starter::Starter;
 
 /// The first argument that makes vrrpd act as the resource agent for a systemd unit.

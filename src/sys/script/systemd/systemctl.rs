@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::Error;
+use super::error::Error;
 
 const SYSTEMCTL: &str = "/usr/bin/systemctl";
 /// The `systemctl` option that selects the unit properties needed to determine a unit's [`State`].
