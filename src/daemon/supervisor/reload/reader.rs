@@ -16,7 +16,7 @@ use vrrpd_proto::plan::{Plan, RejectionCode};
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::Role;
 use crate::daemon::systemd;
-use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, ReadStep, Rejection};
+use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, ReadStep, UnusableConfig};
 
 /// Time that a configuration reader process may still take once another reload is waiting for it.
 const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -35,12 +35,12 @@ pub(crate) enum ReadError {
     #[error("the configuration reader process exited unexpectedly ({0})")]
     Exited(String),
     #[error(transparent)]
-    Rejected(#[from] Rejection),
+    Rejected(#[from] UnusableConfig),
 }
 
 impl ReadError {
     pub(super) fn to_plan(&self) -> Plan {
-        let needs_restart = matches!(self, Self::Rejected(Rejection::NeedsRestart));
+        let needs_restart = matches!(self, Self::Rejected(UnusableConfig::NeedsRestart));
         Plan::rejected(
             if needs_restart { RejectionCode::NeedsRestart } else { RejectionCode::Configuration },
             self.to_string(),
@@ -49,7 +49,7 @@ impl ReadError {
 
     /// Returns why the configuration was rejected or could not be read, or `None` if that has been logged already.
     pub(crate) fn reason(&self) -> Option<String> {
-        (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())
+        (!matches!(self, Self::Rejected(UnusableConfig::Invalid))).then(|| self.to_string())
     }
 }
 

@@ -20,7 +20,7 @@ use crate::daemon::supervisor::commands::AdminStore;
 use crate::daemon::supervisor::recovery::Recovery;
 use crate::daemon::supervisor::upgrade::IgnoredChecks;
 use crate::daemon::workers::checker::{ProcessSettings, try_probes};
-use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, Rejection};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, UnusableConfig};
 
 /// The parts of the running daemon that a review consults.
 pub(crate) struct Running<'a> {
@@ -36,12 +36,12 @@ pub(super) fn validate(
     read: ReadResult,
     running: &Running<'_>,
     policy: OnNewErrors,
-) -> Result<LoadedConfig, Rejection> {
+) -> Result<LoadedConfig, UnusableConfig> {
     let current = running.config;
     let instances = || current.config.vrrp_model().instances;
     let mut config = read.for_reload(&current.global.place, current.servers(), instances)?;
     if let (Some(errors), OnNewErrors::Reject) = (config.errors.added_to(&current.errors), policy) {
-        return Err(Rejection::NewErrors(errors));
+        return Err(UnusableConfig::NewErrors(errors));
     }
     config.errors.keep_times(&current.errors);
     running.ignored_checks.apply(&mut config);

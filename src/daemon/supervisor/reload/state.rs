@@ -24,7 +24,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::upgrade::Handover;
-use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, Rejection};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, UnusableConfig};
 
 /// Delay before a reload that failed because of a resource shortage is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -187,7 +187,7 @@ impl Reload {
         self.clients.set_messages(read.reply_text(), new_errors.is_some());
         let summary = new_errors.or_else(|| read.errors().summary());
         let config = review::validate(read, &running, self.policy);
-        self.error_summary = summary.filter(|_| matches!(config, Err(Rejection::Invalid)));
+        self.error_summary = summary.filter(|_| matches!(config, Err(UnusableConfig::Invalid)));
         let config =
             config.map_err(ReadError::from).inspect_err(|error| self.clients.set_plan(error.to_plan()))?;
         let review = if self.clients.are_waiting() || self.policy == OnNewErrors::Reject {

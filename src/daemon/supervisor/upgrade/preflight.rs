@@ -26,7 +26,7 @@ use crate::cli::{self, Action, Options, ProgramName};
 use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
+use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, UnusableConfig};
 use crate::daemon::workers::etcd;
 use crate::exit::Exit;
 
@@ -331,7 +331,7 @@ fn read_config(options: &Options, handover: &Handover) -> Result<PreparedConfig,
     let mut messages = result.lines();
     match result.for_reload(&handover.place, &[], || handover.model.instances.clone()) {
         Ok(config) => Ok(PreparedConfig { config, warnings: messages }),
-        Err(Rejection::Invalid) => Err(Refusal::Configuration(messages)),
+        Err(UnusableConfig::Invalid) => Err(Refusal::Configuration(messages)),
         Err(rejection) => {
             messages.insert(0, rejection.to_string());
             Err(Refusal::Configuration(messages))

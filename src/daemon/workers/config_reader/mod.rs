@@ -8,5 +8,5 @@ mod worker;
 
 pub(crate) use command_line::CommandLine;
 pub(crate) use request::ReadRequest;
-pub(crate) use result::{LoadedConfig, ReadResult, Rejection};
+pub(crate) use result::{LoadedConfig, ReadResult, UnusableConfig};
 pub(crate) use worker::{FromReader, ReadStep, limit_resources, run};

@@ -21,7 +21,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
-use super::result::{Message, ReadResult, Refusal, Rejection};
+use super::result::{Message, ReadResult, Refusal, UnusableConfig};
 use crate::cli::{MessageFormat, Options, allowed_lints, render_problems};
 use crate::daemon::ipc::config_errors::{ConfigErrors, ErrorBaseline};
 use crate::daemon::ipc::vrrp::StoredConfig;
@@ -184,7 +184,7 @@ impl ReadRequest {
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
-            result = Err((Rejection::Shortage(cause.to_string()), Exit::Failure.code()));
+            result = Err((UnusableConfig::Shortage(cause.to_string()), Exit::Failure.code()));
         }
         before_lookups();
         let (model, servers, refusal) = match result {
@@ -213,7 +213,7 @@ impl ReadRequest {
             messages.extend(warnings.into_iter().flatten().map(Message::warning));
         }
         if let Some(report) = report.filter(|_| reading.exit_status() != 0) {
-            return Err((Rejection::ValidationFailed(report.display().to_string()), 0));
+            return Err((UnusableConfig::ValidationFailed(report.display().to_string()), 0));
         }
         let problems = reading.problems.clone();
         let may_be_truncated = self.is_reload() && !reading.has_block();
@@ -224,11 +224,13 @@ impl ReadRequest {
         };
         match result {
             // Most likely an editor has truncated the file and not written it yet.
-            Ok(update) if may_be_truncated && update == ModelUpdate::default() => Err((Rejection::Empty, 0)),
+            Ok(update) if may_be_truncated && update == ModelUpdate::default() => {
+                Err((UnusableConfig::Empty, 0))
+            }
             Ok(update) => Ok(update),
             Err((reasons, status)) => {
                 mark_reasons(messages, &problems, &reasons);
-                Err((Rejection::Invalid, status))
+                Err((UnusableConfig::Invalid, status))
             }
         }
     }

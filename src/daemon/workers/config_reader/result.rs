@@ -71,11 +71,11 @@ enum Server {
 }
 
 /// Why a configuration is rejected, and the exit status that this causes at startup.
-pub(super) type Refusal = (Rejection, u8);
+pub(super) type Refusal = (UnusableConfig, u8);
 
 /// Why a configuration is not used.
 #[derive(Debug, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum Rejection {
+pub(crate) enum UnusableConfig {
     /// The configuration has errors, each of which is logged separately.
     #[error("the configuration has errors")]
     Invalid,
@@ -150,7 +150,7 @@ impl ReadResult {
 
     /// Whether the configuration was rejected because of a resource shortage, so that reading it again may succeed.
     pub(crate) fn hit_shortage(&self) -> bool {
-        matches!(self.refusal, Some((Rejection::Shortage(_), _)))
+        matches!(self.refusal, Some((UnusableConfig::Shortage(_), _)))
     }
 
     pub(crate) fn errors(&self) -> &ConfigErrors {
@@ -191,17 +191,17 @@ impl ReadResult {
         place: &Place,
         servers: &[PackedServer],
         instances: impl FnOnce() -> Vec<Arc<VrrpInstance>>,
-    ) -> Result<LoadedConfig, Rejection> {
+    ) -> Result<LoadedConfig, UnusableConfig> {
         if let Some((rejection, _)) = self.refusal {
             return Err(rejection);
         }
         if self.global().place != *place {
-            return Err(Rejection::NeedsRestart);
+            return Err(UnusableConfig::NeedsRestart);
         }
         if !self.unusable_authentication.is_empty()
             && let Some(instance) = instances().iter().find(|running| self.breaks_authentication(running))
         {
-            return Err(Rejection::Authentication(instance.name.clone()));
+            return Err(UnusableConfig::Authentication(instance.name.clone()));
         }
         Ok(self.complete(servers))
     }

@@ -34,22 +34,22 @@ pub(super) enum Next {
     /// Send this text to the SMTP server and wait for its reply.
     Write(String),
     /// The SMTP server rejected one recipient permanently. Send the given command and continue without that recipient.
-    Without(String, Rejection),
+    Without(String, UnexpectedReply),
     /// The server has accepted the mail for the recipients that it did not reject. Send `QUIT`.
     Done,
     /// The server rejected the mail. Send `QUIT`.
-    Failed(Rejection),
+    Failed(UnexpectedReply),
 }
 
 /// An unexpected SMTP reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Error processing {} cmd. SMTP status code = {code}", step.name())]
-pub(super) struct Rejection {
+pub(super) struct UnexpectedReply {
     pub(super) step: Step,
     pub(super) code: u16,
 }
 
-impl Rejection {
+impl UnexpectedReply {
     /// Whether the server may accept the same mail later (RFC 5321 §4.2.1).
     pub(super) fn is_temporary(self) -> bool {
         !(500..600).contains(&self.code)
@@ -66,7 +66,7 @@ pub(super) struct Dialogue<'m> {
     /// Recipients that were rejected temporarily.
     deferred: Vec<String>,
     /// The SMTP server's first temporary rejection of a recipient of this mail.
-    deferral: Option<Rejection>,
+    deferral: Option<UnexpectedReply>,
     /// Recipients that were rejected permanently.
     refused: Vec<String>,
 }
@@ -79,7 +79,7 @@ impl<'m> Dialogue<'m> {
 
     /// Handles the status code of an SMTP reply, and returns what the client must do next.
     pub(super) fn reply(&mut self, code: u16) -> Next {
-        let rejection = Rejection { step: self.step, code };
+        let rejection = UnexpectedReply { step: self.step, code };
         let ok = match self.step {
             Step::Greeting => code == 220,
             Step::Data => code == 354,
@@ -102,11 +102,11 @@ impl<'m> Dialogue<'m> {
     }
 
     /// The first temporary rejection of a recipient, if any.
-    pub(super) fn deferral(&self) -> Option<Rejection> {
+    pub(super) fn deferral(&self) -> Option<UnexpectedReply> {
         self.deferral
     }
 
-    fn recipient(&mut self, number: usize, ok: bool, rejection: Rejection) -> Next {
+    fn recipient(&mut self, number: usize, ok: bool, rejection: UnexpectedReply) -> Next {
         self.accepted += usize::from(ok);
         let address = self.mail.recipients.get(number).cloned();
         if !ok && rejection.is_temporary() {

@@ -13,7 +13,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::MailServer;
 use vrrpd_model::units::any_bytes::bytes_of;
 
-use super::dialogue::{Dialogue, Next, Rejection};
+use super::dialogue::{Dialogue, Next, UnexpectedReply};
 use super::envelope::Mail;
 
 /// Maximum length of a reply line. RFC 5321 §4.5.3.1.5 allows 512.
@@ -31,7 +31,7 @@ pub(super) enum SendError {
     #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
     #[error("{0}")]
-    Rejected(#[from] Rejection),
+    Rejected(#[from] UnexpectedReply),
 }
 
 impl SendError {
