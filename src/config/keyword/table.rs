@@ -222,6 +222,31 @@ impl<D> Keyword<D> {
         self
     }
 
+    /// Parses the arguments or the block of `statement`, and stores them in `draft`.
+    fn parse(
+        &self,
+        statement: &Statement,
+        draft: &mut D,
+        seen: &mut Seen,
+        context: &mut Context<'_>,
+    ) -> LineResult {
+        let mut line = Line::new(statement, self.name, context);
+        match &self.takes {
+            Syntax::Flag(set) => set(draft),
+            Syntax::FlagAt(set) => set(draft, statement.position()),
+            Syntax::Bool(set) => set(draft, line.boolean()?),
+            Syntax::Text(set) => set(draft, line.first()?.to_string()),
+            Syntax::Number { low, high, set } => set(draft, line.number(*low, *high)?),
+            Syntax::Seconds(parse, set) => set(draft, parse(&mut line)?),
+            Syntax::Words(set) => set(draft, &mut line)?,
+            Syntax::Script(set) => set(draft, line.script()?.map(Box::new)),
+            Syntax::Entries(set) => entries(*set, statement, draft, &mut line),
+            Syntax::Block(table) => table.apply(statement.children(), draft, seen, context),
+            Syntax::Opens(_, open) | Syntax::OpensEntries(open) => open(draft, statement, context),
+        }
+        Ok(())
+    }
+
     fn shape(&self) -> Shape {
         match &self.takes {
             Syntax::Flag(_) | Syntax::FlagAt(_) | Syntax::Bool(_) | Syntax::Words(_) => Shape::Line,
@@ -388,23 +413,9 @@ impl<D> Table<D> {
         if let Some(opened) = row.opened {
             opened(draft, statement, context);
         }
-        let mut line = Line::new(statement, row.name, context);
-        match &row.takes {
-            Syntax::Flag(set) => set(draft),
-            Syntax::FlagAt(set) => set(draft, statement.position()),
-            Syntax::Bool(set) => line.parse(|line| line.boolean().map(|value| set(draft, value))),
-            Syntax::Text(set) => line.parse(|line| line.first().map(|word| set(draft, word.to_string()))),
-            Syntax::Number { low, high, set } => {
-                line.parse(|line| line.number(*low, *high).map(|value| set(draft, value)))
-            }
-            Syntax::Seconds(parse, set) => line.parse(|line| parse(line).map(|value| set(draft, value))),
-            Syntax::Words(set) => line.parse(|line| set(draft, line)),
-            Syntax::Script(set) => {
-                line.parse(|line| line.script().map(|script| set(draft, script.map(Box::new))))
-            }
-            Syntax::Entries(set) => entries(*set, statement, draft, &mut line),
-            Syntax::Block(table) => table.apply(statement.children(), draft, seen, context),
-            Syntax::Opens(_, open) | Syntax::OpensEntries(open) => open(draft, statement, context),
+
+        if let Err(rejected) = row.parse(statement, draft, seen, context) {
+            context.problems.add_for_keyword(rejected.position, rejected.problem, row.name);
         }
     }
 

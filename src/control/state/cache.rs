@@ -6,12 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::units::{self, Family, master_down};
+use vrrpd_model::units::Family;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::health::Problem;
-use vrrpd_proto::takeover::fence::FenceProblem;
-use vrrpd_proto::vrrp::{AdminState, Adverts, Reason, State};
+use vrrpd_proto::vrrp::{AdminState, Reason, State};
 
 use super::description::{Description, InstanceDescription};
 use super::earlier_runs::EarlierRuns;
@@ -20,10 +19,10 @@ use super::identity::Identity;
 use super::node_alerts::RaisedAlerts;
 use super::nodes::PolledNodes;
 use super::servers::ServerCache;
+use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, FenceStatus, Instance, Master, NoLease,
-    PendingService, Selector, Takeover, Timestamp, WallClock, Weight, state_name,
+    BfdProblem, BfdSession, Change, Instance, Selector, Takeover, Timestamp, WallClock, state_name,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -257,41 +256,11 @@ impl StateCache {
     /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
     pub(super) fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
-        let is_master = status.state == State::Master;
-        let master = |address, priority: units::Priority| Master {
-            address,
-            priority: priority.get(),
-            is_self: is_master,
-        };
-        let master = match (status.state, status.adverts) {
-            (State::Master, _) => Some(master(status.source, status.priority)),
-            (State::Backup, _) => status.master.map(|(address, priority)| master(Some(address), priority)),
-            (State::Fault, Adverts::From(address, priority)) => Some(master(Some(address), priority)),
-            (State::Init | State::Fault, _) => None,
-        };
-        let master_down_interval =
-            master_down(status.priority, status.master_interval, described.down_timer_adverts);
-        let maintenance = admin_status(status, AdminState::Maintenance);
-        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-        let may_take_over = status.state == State::Backup && maintenance.is_none() && !abstains;
-        let address = |(address, interface): &(String, Option<String>)| Address {
-            address: address.clone(),
-            interface: interface.clone(),
-            is_held: is_master,
-        };
+        let view = StatusView::new(described, status, self.clock);
         let (since, reason) = self.entered(&described.name, status);
-        let weight = |one: &Contribution| Weight { tracked: one.tracked.clone(), weight: one.weight };
-        let no_master = status.lease_blocker.is_some() && !is_master && !status.is_preempting;
-        let no_lease = |since, detail| Box::new(NoLease { detail, since: self.clock.at(since), no_master });
-        let fence = |FenceProblem { since, node, detail }| {
-            Box::new(FenceStatus { node, detail, since: self.clock.at(since) })
-        };
-        let conflicts = status.conflicts.iter().map(|(since, conflict)| Conflict {
-            kind: conflict.code().to_owned(),
-            with: conflict.peer(),
-            since: self.clock.at(*since),
-            detail: conflict.to_string(),
-        });
+        let mut conflicts = view.conflicts();
+        conflicts.extend(self.node_alerts.conflicts(described.identity, self.clock));
+
         Some(Instance {
             name: described.name.clone(),
             state: state_name(status.state).to_owned(),
@@ -304,32 +273,21 @@ impl StateCache {
             priority: status.priority.get(),
             configured_priority: described.priority,
             preempt: described.preempt,
-            master,
-            takes_over_after: (may_take_over && !status.needs_lease)
-                .then_some(master_down_interval.as_secs_f64()),
-            addresses: described.addresses.iter().map(address).collect(),
+            master: view.master(),
+            takes_over_after: view.takes_over_after(),
+            addresses: view.addresses(),
             faults: status.faults.iter().map(ToString::to_string).collect(),
             weights: contributions.iter().map(weight).collect(),
-            hold: admin_status(status, AdminState::Hold),
-            maintenance,
-            conflicts: conflicts.chain(self.node_alerts.conflicts(described.identity, self.clock)).collect(),
-            waits_for: status.pending.as_ref().map(|pending| {
-                Box::new(PendingService {
-                    service: pending.service.clone(),
-                    task: pending.task.to_string(),
-                    since: self.clock.at(pending.since),
-                    until: self.clock.at(pending.until),
-                })
-            }),
+            hold: view.admin_status(AdminState::Hold),
+            maintenance: view.admin_status(AdminState::Maintenance),
+            conflicts,
+            waits_for: view.pending_service(),
             takeover: status.takeover.as_ref().map(|takeover| Box::new(Takeover::of(takeover, self.clock))),
             needs_lease: status.needs_lease,
-            missing_lease: status
-                .lease_blocker
-                .as_ref()
-                .map(|(since, why)| no_lease(*since, why.to_string())),
-            etcd_error: status.etcd_error.clone().map(|(since, why)| no_lease(since, why)),
-            waits_for_fence: status.waits_for_fence.clone().map(fence),
-            fence_error: status.fence_error.clone().map(fence),
+            missing_lease: view.missing_lease(),
+            etcd_error: view.etcd_error(),
+            waits_for_fence: view.fence(status.waits_for_fence.as_ref()),
+            fence_error: view.fence(status.fence_error.as_ref()),
             has_notify_scripts: status.is_notifying,
         })
     }
@@ -461,16 +419,6 @@ pub fn state_number(state: State) -> i32 {
 /// Returns the name of an address family in JSON and in metric labels.
 pub(crate) fn family_name(family: Family) -> &'static str {
     if family == Family::V4 { "ipv4" } else { "ipv6" }
-}
-
-/// Returns who put the instance into the administrative state `kind`, and when. Returns `None` if the
-/// instance is not in that state.
-fn admin_status(status: &InstanceStatus, kind: AdminState) -> Option<Box<AdminStatus>> {
-    let active = status.admin_override.as_ref().filter(|active| active.state == kind)?;
-    let mut admin = AdminStatus::from(&*active.info);
-    // A switchover hold always ends with a reboot.
-    admin.until_boot |= kind == AdminState::Hold;
-    Some(Box::new(admin))
 }
 
 #[cfg(test)]

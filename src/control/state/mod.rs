@@ -15,6 +15,7 @@ mod role_failures;
 mod server_failures;
 mod server_history;
 mod servers;
+mod status_view;
 mod updates;
 
 pub use cache::state_number;

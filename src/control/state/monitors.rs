@@ -21,20 +21,49 @@ pub(super) fn tracked_by(
     instances: &[&InstanceDescription],
     servers: &[VirtualServer],
 ) -> Monitors {
-    let names = |list: fn(&InstanceDescription) -> &[String]| -> HashSet<&str> {
-        instances.iter().flat_map(|one| list(one)).map(String::as_str).collect()
-    };
-    let selected = names(|one| std::slice::from_ref(&one.name));
-    let (files, processes) = (names(|one| &one.track_files), names(|one| &one.track_processes));
-    let mut sessions = names(|one| &one.bfd_sessions);
-    let checks = servers.iter().flat_map(|server| &server.real_servers).flat_map(|real| &real.checks);
-    sessions.extend(checks.filter(|check| check.check == "BFD_CHECK").map(|check| &*check.target));
+    let mut tracked = TrackedNames::default();
+    for instance in instances {
+        tracked.add_instance(instance);
+    }
+    for server in servers {
+        tracked.add_virtual_server(server);
+    }
 
-    let mut monitors = select(cache, |script| script.instances.iter().any(|name| selected.contains(&**name)));
-    monitors.track_files.retain(|one| files.contains(&*one.name));
-    monitors.track_processes.retain(|one| processes.contains(&*one.name));
-    monitors.bfd_sessions.retain(|one| sessions.contains(&*one.name));
+    let mut monitors = select(cache, |script| tracked.has_script(script));
+    monitors.track_files.retain(|file| tracked.files.contains(&file.name));
+    monitors.track_processes.retain(|process| tracked.processes.contains(&process.name));
+    monitors.bfd_sessions.retain(|session| tracked.sessions.contains(&session.name));
     monitors
+}
+
+/// The names of some instances, and of the objects that they or some virtual servers track.
+#[derive(Default)]
+struct TrackedNames<'a> {
+    instances: HashSet<&'a String>,
+    files: HashSet<&'a String>,
+    processes: HashSet<&'a String>,
+    sessions: HashSet<&'a String>,
+}
+
+impl<'a> TrackedNames<'a> {
+    fn add_instance(&mut self, instance: &'a InstanceDescription) {
+        self.instances.insert(&instance.name);
+        self.files.extend(&instance.track_files);
+        self.processes.extend(&instance.track_processes);
+        self.sessions.extend(&instance.bfd_sessions);
+    }
+
+    fn add_virtual_server(&mut self, server: &'a VirtualServer) {
+        for check in server.real_servers.iter().flat_map(|real| &real.checks) {
+            if check.check == "BFD_CHECK" {
+                self.sessions.insert(&check.target);
+            }
+        }
+    }
+
+    fn has_script(&self, script: &TrackScriptStatus) -> bool {
+        script.instances.iter().any(|name| self.instances.contains(name))
+    }
 }
 
 fn select(cache: &StateCache, is_wanted: impl Fn(&TrackScriptStatus) -> bool) -> Monitors {

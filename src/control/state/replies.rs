@@ -17,8 +17,9 @@ use super::monitors;
 use super::node_report::node_report;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
-    Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
-    Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
+    Change, ClusterStatus, ErrorBody, Explanation, Health, Instance, InstanceExplanation, Node,
+    NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
+    VirtualServer,
 };
 use crate::nodes::{InstanceReport, NodeReport, NodeView, escape, local_verdicts};
 use crate::privacy::{Audience, Client};
@@ -36,26 +37,31 @@ impl StateCache {
     /// Nothing matches `name`.
     pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
         let selector = name.map(Selector::new);
-        let described = self.description().instances.iter();
-        let described: Vec<&InstanceDescription> =
-            described.filter(|one| selector.as_ref().is_none_or(|selector| one.matches(selector))).collect();
-        let instances: Vec<_> = described.iter().filter_map(|one| self.instance(one)).collect();
+        let mut described = Vec::new();
+        let mut instances = Vec::new();
+        for instance in &self.description().instances {
+            if selector.as_ref().is_none_or(|selector| instance.matches(selector)) {
+                described.push(instance);
+                instances.extend(self.instance(instance));
+            }
+        }
         let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
         let vips = self.vips_of(&described);
+
         let (health, monitors) = match name {
             None => (self.health(&vips), monitors::all(self)),
             Some(name) if instances.is_empty() && virtual_servers.is_empty() => {
                 return Err(self.unknown_name(name));
             }
             Some(_) => {
-                let names = instances.iter().map(|one| &*one.name);
-                let names: HashSet<_> = names.chain(virtual_servers.iter().map(|one| &*one.name)).collect();
+                let names = names_of(&instances, &virtual_servers);
                 (
                     self.health_of(&names).with_outages(&vips),
                     monitors::tracked_by(self, &described, &virtual_servers),
                 )
             }
         };
+
         Ok(Node {
             schema: SCHEMA,
             node: self.description().node.clone(),
@@ -69,7 +75,7 @@ impl StateCache {
             monitors,
             connections_reset: self.global().connections_reset,
             virtual_servers,
-            virtual_servers_error: self.virtual_servers.error().filter(|_| name.is_none()),
+            virtual_servers_error: if name.is_none() { self.virtual_servers.error() } else { None },
         })
     }
 
@@ -167,26 +173,17 @@ impl StateCache {
     /// Converts `problems` to their API form. A virtual server that cannot balance is only a warning while this node is
     /// BACKUP for its VIP, because it gets no traffic.
     fn graded<'a>(&self, problems: impl Iterator<Item = &'a health::Problem>) -> Health {
-        let idle_vips = LazyCell::new(|| {
-            let [backup, master] = [State::Backup, State::Master].map(|state| {
-                let instances = self.instances().filter(|(_, status)| status.state == state);
-                instances.flat_map(|(described, _)| described.vips()).collect::<HashSet<&str>>()
-            });
-            &backup - &master
-        });
-        // The name of a firewall mark or group has no address, so it may be on any of the VIPs.
-        let is_standby = LazyCell::new(|| {
-            !idle_vips.is_empty() && self.instances().all(|(_, status)| status.state == State::Backup)
-        });
-        let problems = problems.map(|one| {
-            let is_idle = server_failure(one).is_some()
-                && !one.affects().is_empty()
-                && server_vips(one)
-                    .all(|vip| vip.map_or_else(|| *is_standby, |vip| idle_vips.contains(vip.as_str())));
-            let severity = if is_idle { Severity::Warning } else { one.severity() };
-            Problem { severity, ..Problem::of(one, self.clock()) }
-        });
-        Health::new(problems.collect())
+        let idle_vips = LazyCell::new(|| IdleVips::of(self));
+        let mut graded = Vec::new();
+        for problem in problems {
+            let mut shown = Problem::of(problem, self.clock());
+            if server_failure(problem).is_some() && !problem.affects().is_empty() && idle_vips.cover(problem)
+            {
+                shown.severity = Severity::Warning;
+            }
+            graded.push(shown);
+        }
+        Health::new(graded)
     }
 
     /// Returns what is known while the VRRP process does not respond.
@@ -216,5 +213,44 @@ impl StateCache {
         let suggestion = nearest(name, names.chain(self.virtual_servers.names())).map(ToOwned::to_owned);
         let message = format!("no instance, sync group, virtual server or VIP matches \"{name}\"");
         ErrorBody::new("unknown_name", message, suggestion)
+    }
+}
+
+fn names_of<'a>(instances: &'a [Instance], servers: &'a [VirtualServer]) -> HashSet<&'a str> {
+    let mut names = HashSet::new();
+    names.extend(instances.iter().map(|instance| instance.name.as_str()));
+    names.extend(servers.iter().map(|server| server.name.as_str()));
+    names
+}
+
+/// The VIPs that get no traffic on this node, because it is BACKUP for them.
+struct IdleVips<'a> {
+    vips: HashSet<&'a str>,
+    is_backup_for_all: bool,
+}
+
+impl<'a> IdleVips<'a> {
+    fn of(cache: &'a StateCache) -> Self {
+        let mut backup = HashSet::new();
+        let mut master = HashSet::new();
+        let mut is_backup_for_all = true;
+        for (described, status) in cache.instances() {
+            match status.state {
+                State::Backup => backup.extend(described.vips()),
+                State::Master => master.extend(described.vips()),
+                State::Init | State::Fault => {}
+            }
+            is_backup_for_all &= status.state == State::Backup;
+        }
+        Self { vips: &backup - &master, is_backup_for_all }
+    }
+
+    /// Whether all virtual servers that `problem` affects are on idle VIPs.
+    fn cover(&self, problem: &health::Problem) -> bool {
+        server_vips(problem).all(|vip| match vip {
+            Some(vip) => self.vips.contains(vip.as_str()),
+            // The name of a firewall mark or group has no address, so it may be on any of the VIPs.
+            None => self.is_backup_for_all && !self.vips.is_empty(),
+        })
     }
 }
