@@ -4,7 +4,7 @@ use vrrpd_model::text::visible;
 
 use super::format::count;
 use super::legacy;
-use crate::api::{Health, Node, Verdict, VipStatus};
+use crate::api::{Health, Node, Problem, Verdict, VipStatus};
 
 /// Limit on the problems that the line names.
 const MAX_PROBLEMS: usize = 30;
@@ -57,20 +57,51 @@ fn unmet_expectations(node: &Node, expected: &[(String, String)]) -> Vec<String>
     expected.iter().filter_map(unmet).collect()
 }
 
+/// A problem or a critical verdict, as the line names it.
+struct Entry<'a> {
+    code: &'a str,
+    name: &'a str,
+    cause: &'a str,
+}
+
 /// Lists the critical problems, the outages that are not among them, and then the warnings.
 fn problems(health: &Health, vips: &[VipStatus]) -> Vec<String> {
     let listed = health.listed(MAX_PROBLEMS);
-    let mut entries: Vec<_> = listed.iter().map(|one| (&*one.code, &one.object.name, &one.cause)).collect();
-    let outages = vips
-        .iter()
-        .filter(|vip| vip.severity == Verdict::Critical)
-        .map(|vip| (vip.verdict.as_str(), &vip.name, &vip.message));
-    let outages: Vec<_> = outages.filter(|(code, ..)| listed.iter().all(|one| one.code != *code)).collect();
+    let outages = unlisted_outages(vips, &listed);
     let total = health.problems.len() + outages.len();
-    let warnings = listed.partition_point(|one| Verdict::from(one.severity) == Verdict::Critical);
-    entries.splice(warnings..warnings, outages.into_iter().take(MAX_OUTAGES));
-    let (mut parts, mut length) = (Vec::new(), 0);
-    for (code, name, cause) in entries {
+
+    let mut entries = Vec::new();
+    for problem in &listed {
+        entries.push(Entry { code: &problem.code, name: &problem.object.name, cause: &problem.cause });
+    }
+    let first_warning =
+        listed.partition_point(|problem| Verdict::from(problem.severity) == Verdict::Critical);
+    entries.splice(first_warning..first_warning, outages.into_iter().take(MAX_OUTAGES));
+
+    let mut parts = format_entries(&entries);
+    let omitted = total - parts.len();
+    if omitted > 0 {
+        parts.push(format!("{omitted} more"));
+    }
+    parts
+}
+
+/// Returns the critical verdicts whose code none of the `listed` problems has.
+fn unlisted_outages<'a>(vips: &'a [VipStatus], listed: &[&Problem]) -> Vec<Entry<'a>> {
+    let mut outages = Vec::new();
+    for vip in vips {
+        let code = vip.verdict.as_str();
+        if vip.severity == Verdict::Critical && listed.iter().all(|problem| problem.code != code) {
+            outages.push(Entry { code, name: &vip.name, cause: &vip.message });
+        }
+    }
+    outages
+}
+
+fn format_entries(entries: &[Entry<'_>]) -> Vec<String> {
+    let mut parts = Vec::new();
+    let mut length = 0;
+    for Entry { code, name, cause } in entries {
         let mut part = format!("{code} {}", truncated(name, MAX_NAME_LEN));
         if length < MAX_LEN_WITH_CAUSES {
             part += &format!(": {}", truncated(cause, MAX_CAUSE_LEN));
@@ -78,8 +109,6 @@ fn problems(health: &Health, vips: &[VipStatus]) -> Vec<String> {
         length += part.len();
         parts.push(part);
     }
-    let more = total - parts.len();
-    parts.extend((more > 0).then(|| format!("{more} more")));
     parts
 }
 

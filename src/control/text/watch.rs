@@ -7,7 +7,7 @@ use vrrpd_model::text::visible;
 
 use super::style::{Style, Tone};
 use super::{format, problems, status};
-use crate::api::{Change, Health, HealthEvent, Node, Problem, Selector, Timestamp, json_line};
+use crate::api::{Change, Health, HealthEvent, Instance, Node, Problem, Selector, Timestamp, json_line};
 
 /// Limit on the lines for one change of the problem list.
 const MAX_LINES: usize = 100;
@@ -63,19 +63,29 @@ impl Watch {
         if self.selectors.is_empty() {
             return node;
         }
-        node.instances.retain(|instance| {
-            self.selectors.iter().any(|selector| {
-                let vips = instance.addresses.iter().map(|vip| &*vip.address);
-                selector.matches_instance(&instance.name, instance.group.as_deref(), vips)
-            })
-        });
-        self.instances.extend(node.instances.iter().map(|instance| instance.name.clone()));
+
+        node.instances.retain(|instance| self.matches_instance(instance));
+        for instance in &node.instances {
+            self.instances.insert(instance.name.clone());
+        }
+
         node.virtual_servers.retain(|server| self.is_selected(&server.name));
         node.vips.retain(|vip| self.instances.contains(&vip.name));
-        Node {
-            health: node.health.take().map(|health| self.select_problems(health).with_outages(&node.vips)),
-            ..node
+        if let Some(health) = node.health.take() {
+            node.health = Some(self.select_problems(health).with_outages(&node.vips));
         }
+        node
+    }
+
+    /// Whether a selector names `instance`, its sync group or one of its VIPs.
+    fn matches_instance(&self, instance: &Instance) -> bool {
+        for selector in &self.selectors {
+            let vips = instance.addresses.iter().map(|vip| vip.address.as_str());
+            if selector.matches_instance(&instance.name, instance.group.as_deref(), vips) {
+                return true;
+            }
+        }
+        false
     }
 
     fn select_problems(&self, Health { mut problems, .. }: Health) -> Health {
