@@ -159,6 +159,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="VrrpFlapping", severity="warning"}', value: 1}
 
+  - name: flapping is reported as a whole number
+    interval: 40s
+    input_series:
+      - series: vrrpd_transitions_total{job="vrrpd", instance="a", name="web", to="master"}
+        values: 1x20 2 3 4x10
+    alert_rule_test:
+      - alertname: VrrpFlapping
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: a, name: web, severity: warning}
+            exp_annotations:
+              summary: "web is flapping: a became MASTER 3 times in 15 minutes"
+              description: "Run `vrrpd why web` to see the cause of each transition."
+
   - name: maintenance is reported only after a day
     interval: 1m
     input_series:

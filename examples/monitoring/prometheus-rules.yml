@@ -149,12 +149,12 @@ groups:
           description: "Run `vrrpd nodes` to see the reason. Check that node's `metrics` line and the firewalls between the nodes."
 
       - alert: VrrpFlapping
-        expr: sum by (instance, name) (increase(vrrpd_transitions_total{to="master"}[15m])) > 3
+        expr: round(sum by (instance, name) (increase(vrrpd_transitions_total{to="master"}[15m]))) >= 3
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.name }} is flapping: {{ $labels.instance }} became MASTER {{ $value | humanize }} times in 15 minutes"
+          summary: "{{ $labels.name }} is flapping: {{ $labels.instance }} became MASTER {{ $value }} times in 15 minutes"
           description: "Run `vrrpd why {{ $labels.name }}` to see the cause of each transition."
 
       - alert: VrrpMaintenanceForgotten
