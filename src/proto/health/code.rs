@@ -194,15 +194,15 @@ impl Code {
                 "split_brain",
                 Critical,
                 "Split brain",
-                "Run `vrrpd doctor` on each node. Allow VRRP (IP protocol 112) between them in both directions, \
-                 and compare their configurations with `vrrpd check --cluster`.",
+                "Run `vrrpd doctor` on each node to find the cause. The usual one is a firewall that drops VRRP (IP \
+                 protocol 112).",
             ),
             Self::AdvertsBlocked => (
                 "adverts_blocked",
                 Critical,
                 "Adverts dropped by this host",
-                "Run `vrrpd doctor`. Allow VRRP (IP protocol 112) in this host's firewall, and check the \
-                 `rp_filter` sysctl.",
+                "Allow VRRP (IP protocol 112) in this host's firewall, and check the `rp_filter` sysctl. \
+                 `vrrpd doctor` examines both.",
             ),
             Self::AdvertSendFailed => (
                 "advert_send_failed",
@@ -215,21 +215,21 @@ impl Code {
                 "duplicate_address",
                 Critical,
                 "Duplicate address",
-                "Find the other host by its MAC address, and remove the VIP from it. If it is a peer, run \
-                 `vrrpd doctor` on both.",
+                "If the other host is a peer, run `vrrpd doctor` on both. Otherwise find it by its MAC address, and \
+                 remove the VIP from it.",
             ),
             Self::VridMismatch => (
                 "vrid_mismatch",
                 Critical,
                 "VRID mismatch",
-                "Use the same `virtual_router_id` on all nodes that share the VIP.",
+                "Use the same `virtual_router_id` on all nodes that share the VIP, then run `vrrpd reload`.",
             ),
             Self::ConfigMismatch => (
                 "config_mismatch",
                 Critical,
                 "Configuration mismatch",
-                "Compare the nodes' configurations with `vrrpd check --cluster`, correct the difference \
-                 and reload. For a clock offset, synchronize the clocks instead.",
+                "Correct the difference that `vrrpd status` names. `vrrpd check --cluster` compares the nodes' \
+                 configurations.",
             ),
             Self::VipMissing => (
                 "vip_missing",
@@ -388,7 +388,7 @@ impl Code {
                 "no_standby",
                 Warning,
                 "No standby node",
-                "Run `vrrpd nodes` to see why no other node can take over, and repair that node.",
+                "Run `vrrpd status` on the node that cannot take over, or start vrrpd there if it is not running.",
             ),
             Self::ConfigDrift => (
                 "config_drift",

@@ -1,6 +1,7 @@
 //! Derives the health problems of the VRRP process from the engine's state.
 
 mod impairments;
+mod mismatch;
 mod page;
 mod services;
 mod stray_vips;

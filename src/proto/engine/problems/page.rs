@@ -7,6 +7,7 @@ use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::impairments::Impairment;
+use super::mismatch;
 use super::services::ServiceView;
 use super::tracked::TrackedView;
 use crate::engine::commands::CommandInfo;
@@ -112,12 +113,18 @@ impl ProblemView<'_> {
             let has_conflict =
                 |member: &&Slot| instances[**member].conflicts().any(|(_, other)| other == conflict);
             let first = *groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
-            let problem = |code: &Code| {
-                Problem::new(*code, ObjectKind::Instance, self.name(first), since, conflict.cause(*code))
-                    .with_severity(conflict.severity(*code))
-                    .affecting([self.name(slot)])
-            };
-            out.extend(conflict.problem_codes(instance.is_master()).iter().map(problem));
+            for &code in conflict.problem_codes(instance.is_master()) {
+                let mut problem =
+                    Problem::new(code, ObjectKind::Instance, self.name(first), since, conflict.cause(code))
+                        .with_severity(conflict.severity(code))
+                        .affecting([self.name(slot)]);
+                if code == Code::ConfigMismatch
+                    && let Some(remedy) = mismatch::remedy(conflict)
+                {
+                    problem = problem.with_remedy(remedy);
+                }
+                out.push(problem);
+            }
         }
     }
 
