@@ -90,7 +90,7 @@ pub struct Change {
     /// The root cause of an instance's state change, such as a failed check with its exit status and output.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// Whether the change happened before the daemon was last started.
+    /// Whether the change happened before the daemon was last started, or before a reload recreated the instance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_run: bool,
     /// `detail` for trusted clients, where it differs.

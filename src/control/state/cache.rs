@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::Family;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
@@ -77,7 +77,16 @@ impl StateCache {
             }
         }
         let rename = |name: &str| new_names.get(name).cloned();
-        self.earlier_runs.rename(rename);
+        let added = added_names(instances, &new_names);
+        for instance in &removed {
+            // An edit such as a new VRID recreates the instance under its name.
+            if added.contains(instance.name.as_str())
+                && let Some(changes) = self.changes.remove(instance.name.as_str())
+            {
+                self.earlier_runs.end_run(&instance.name, changes);
+            }
+        }
+        self.earlier_runs.rename(|name| rename(name).or_else(|| added.get(name).cloned()));
         let statuses = self.statuses.drain().filter_map(|(name, status)| Some((rename(&name)?, status)));
         self.statuses = statuses.collect();
         let changes = self.changes.drain().filter_map(|(name, changes)| Some((rename(&name)?, changes)));
@@ -404,6 +413,16 @@ impl StateCache {
     pub(crate) fn clock(&self) -> WallClock {
         self.clock
     }
+}
+
+/// Returns the names of the `instances` that a reload adds. `new_names` has the old and new names of those that stay.
+fn added_names(
+    instances: &[InstanceDescription],
+    new_names: &FxHashMap<String, Arc<str>>,
+) -> FxHashSet<Arc<str>> {
+    let kept: FxHashSet<&str> = new_names.values().map(Arc::as_ref).collect();
+    let names = instances.iter().map(|instance| instance.name.as_str());
+    names.filter(|name| !kept.contains(name)).map(Arc::from).collect()
 }
 
 /// Returns keepalived's number for a VRRP state, as used in SNMP, in `keepalived.json` and by Prometheus exporters.

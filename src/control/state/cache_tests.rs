@@ -58,6 +58,17 @@ fn changes_reported_during_a_reload_reach_the_right_instance() {
 }
 
 #[test]
+fn a_new_vrid_keeps_the_history_but_not_the_state_or_the_counters() {
+    let mut cache = cache_for(TWO);
+    cache.record_change(&transition("web", 1, State::Master, Reason::Start));
+    cache.set_description(cache_for(&TWO.replace("id 51", "id 61")).description);
+
+    assert_eq!(cache.earlier_changes_of("web").map(|change| change.to).collect::<Vec<_>>(), ["master"]);
+    assert_eq!(cache.state("web"), State::Init);
+    assert_eq!(cache.transitions().count(), 0);
+}
+
+#[test]
 fn an_unknown_name_gets_a_suggestion() {
     let cache = cache_for(TWO);
     for (name, suggestion) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::vrrp::{Reason, State};
 
-use super::identity::Identity;
+use super::history_owners::Owners;
 use super::updates::InstanceTransition;
 
 /// Number of state changes kept for each instance.
@@ -42,11 +43,16 @@ pub struct History {
 }
 
 impl History {
-    /// Creates a history of `changes` for a configuration with these instances.
-    pub fn new(changes: &[InstanceTransition], instances: &[Arc<VrrpInstance>]) -> Self {
+    /// Creates a history of `changes` for a configuration with these instances. `unix_at_zero` is the Unix time at
+    /// which the monotonic clock was zero.
+    pub fn new(
+        changes: &[InstanceTransition],
+        instances: &[Arc<VrrpInstance>],
+        unix_at_zero: Duration,
+    ) -> Self {
         let mut history = Self::default();
         history.append(changes);
-        history.adapt(instances, true);
+        history.adapt(instances, unix_at_zero, true);
         history
     }
 
@@ -87,26 +93,20 @@ impl History {
     }
 
     /// Adapts the history to a reloaded configuration: drops the state changes of removed instances, and
-    /// updates the names of renamed ones.
-    pub fn apply_reload(&mut self, instances: &[Arc<VrrpInstance>]) {
-        self.adapt(instances, false);
+    /// updates the names of renamed ones. The changes of a recreated instance become an earlier run.
+    pub fn apply_reload(&mut self, instances: &[Arc<VrrpInstance>], unix_at_zero: Duration) {
+        self.adapt(instances, unix_at_zero, false);
     }
 
-    fn adapt(&mut self, instances: &[Arc<VrrpInstance>], must_compact: bool) {
-        let names = instances.iter().map(|instance| instance.name.as_str());
-        let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
-        let identities: HashMap<&str, Identity> =
-            names.iter().map(|(identity, name)| (*name, *identity)).collect();
-        let update = |change: InstanceTransition| {
-            let identity = change.identity.or_else(|| identities.get(&*change.name).copied())?;
-            let name = (*names.get(&identity)?).into();
-            Some(InstanceTransition { name, identity: Some(identity), ..change })
-        };
+    fn adapt(&mut self, instances: &[Arc<VrrpInstance>], unix_at_zero: Duration, must_compact: bool) {
+        let owners = Owners::new(instances);
         self.instance_count = instances.len();
-        self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
+        self.dropped =
+            pack(self.dropped().filter_map(|(change, count)| Some((owners.continued(&change)?, count))));
+
         // A compaction needs several times the memory of the history, and most reloads change no name.
-        if must_compact || self.changes().any(|change| update(change.clone()) != Some(change)) {
-            self.compact(self.changes().filter_map(update).collect());
+        if must_compact || self.changes().any(|change| owners.continued(&change) != Some(change)) {
+            self.compact(owners.reassign(self.changes(), unix_at_zero));
         }
     }
 
@@ -197,8 +197,6 @@ fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = T> + Clo
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
 
     use super::*;
@@ -239,9 +237,21 @@ mod tests {
     fn changes_follow_their_instance_when_names_are_swapped_or_reused() {
         let mut history = History::default();
         history.add(&[change("a", 1), change("b", 2), change("c", 3)]);
-        history.apply_reload(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
-        history.apply_reload(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
-        assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![]]);
+        history.apply_reload(&[instance("a", 1), instance("b", 2), instance("c", 3)], Duration::ZERO);
+        history.apply_reload(&[instance("b", 1), instance("a", 2), instance("c", 4)], Duration::ZERO);
+        assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![3]]);
+
+        history.apply_reload(&[instance("a", 1)], Duration::ZERO);
+        assert_eq!(times(&history, "a"), [1], "a renamed instance does not inherit from a removed one");
+    }
+
+    #[test]
+    fn the_changes_before_a_new_vrid_become_an_earlier_run() {
+        let boot = Duration::from_secs(1000);
+        let mut history = History::new(&[change("web", 1)], &[instance("web", 1)], boot);
+        history.apply_reload(&[instance("web", 2)], boot);
+        let runs: Vec<_> = history.changes().map(|change| change.earlier_run).collect();
+        assert_eq!(runs, [Some(boot + Duration::from_nanos(1))]);
     }
 
     #[test]
@@ -262,7 +272,7 @@ mod tests {
         let instances: Vec<_> = (0..4000).map(|index| instance(&format!("VI_{index}"), 1)).collect();
         let all: Vec<_> =
             (0..6).flat_map(|at| instances.iter().map(move |one| change(&one.name, at))).collect();
-        assert!(times(&History::new(&all, &instances), "VI_0").ends_with(&[2, 3, 4, 5]));
+        assert!(times(&History::new(&all, &instances, Duration::ZERO), "VI_0").ends_with(&[2, 3, 4, 5]));
     }
 
     #[test]
@@ -283,7 +293,7 @@ mod tests {
         let earlier = |at| InstanceTransition { earlier_run: Some(Duration::ZERO), ..change("a", at) };
         history.add(&(0..=100).map(earlier).collect::<Vec<_>>());
         history.add(&[change("a", 200)]);
-        history.apply_reload(&[instance("a", 1)]);
+        history.apply_reload(&[instance("a", 1)], Duration::ZERO);
         assert_eq!(times(&history, "a")[MAX_CHANGES - 2..], [100, 200], "the same state in two runs");
         assert_eq!(history.dropped().count(), 0);
     }
@@ -298,7 +308,7 @@ mod tests {
             assert!(history.packed.capacity() <= 4 * MAX_BYTES, "{}", history.packed.capacity());
         }
         assert_eq!(times(&history, "instance 9999").last(), Some(&9));
-        history.apply_reload(&[instance("instance 9999", 1)]);
+        history.apply_reload(&[instance("instance 9999", 1)], Duration::ZERO);
         assert_eq!(
             history.dropped().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
             10

@@ -4,6 +4,7 @@ mod cache;
 mod description;
 mod earlier_runs;
 mod history;
+mod history_owners;
 mod identity;
 mod monitors;
 mod node_alerts;

@@ -90,7 +90,7 @@ fn show_history(instances: &[InstanceTransition], servers: Vec<ServerRecord>) {
     }
     service.update(|cache| {
         cache.virtual_servers.set_history(server_history);
-        for change in History::new(instances, &MODEL.instances).changes() {
+        for change in History::new(instances, &MODEL.instances, Duration::ZERO).changes() {
             cache.record_change(&change);
         }
     });

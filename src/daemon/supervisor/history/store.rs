@@ -102,7 +102,7 @@ impl HistoryStore {
                 Entry::Server(record) => state.servers.add(record),
             }
         }
-        state.history = History::new(&merge(changes, inherited), instances);
+        state.history = History::new(&merge(changes, inherited), instances, wall_clock::unix_at_zero());
         let shared = Arc::new(Shared {
             path,
             state: Mutex::new(state),
@@ -122,7 +122,7 @@ impl HistoryStore {
     /// Applies a configuration. `is_enabled` is whether the history is saved.
     pub(crate) fn configure(&self, instances: &[Arc<VrrpInstance>], is_enabled: bool) {
         let mut state = self.shared.lock();
-        state.history.apply_reload(instances);
+        state.history.apply_reload(instances, wall_clock::unix_at_zero());
         state.is_enabled = is_enabled;
         self.shared.has_work.notify_one();
     }
