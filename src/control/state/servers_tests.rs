@@ -187,8 +187,8 @@ fn why_explains_the_state_of_a_virtual_server() {
       10.0.0.7:80   DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:80: connection refused, 3 s ago
 
     Recent state changes, newest first:
-      X  fwmark:3  UP -> DOWN  quorum  total weight 0, quorum 1
-      X  fwmark:3  10.0.0.7:80  UP -> DOWN  check  TCP_CHECK 10.0.0.7:80: connection refused
+      X  fwmark:3               UP -> DOWN  quorum  total weight 0, quorum 1
+      X  fwmark:3  10.0.0.7:80  UP -> DOWN  check   TCP_CHECK 10.0.0.7:80: connection refused
     ");
 }
 

@@ -1,21 +1,8 @@
 //! Formats times, counts and state changes for all text outputs.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use vrrpd_model::text::visible;
 
-use super::style::{Style, Tone};
 use crate::api::{Change, Timestamp};
-
-/// Formats a state change as one line, without a newline.
-pub(super) fn change(change: &Change, style: Style) -> String {
-    let Change { at, name, real_server, from, to, reason, .. } = change;
-    let state =
-        |state: &str| style.paint(Tone::of_state(state), &visible(&state.to_ascii_uppercase())).into_owned();
-    let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", visible(real)));
-    let from = from.as_deref().map_or(String::new(), |from| format!("{} -> ", state(from)));
-    let why = format!("{reason}  {}", cause(change));
-    format!("{at}  {}{real}  {from}{}  {}", visible(name), state(to), visible(why.trim_end()))
-}
 
 /// Describes why a state changed.
 pub(crate) fn cause(change: &Change) -> String {

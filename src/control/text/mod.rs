@@ -1,6 +1,7 @@
 //! Formats API replies as text for terminals and monitoring plugins. All untrusted text is escaped with `visible`.
 
 mod admin;
+mod changes;
 mod check;
 pub(crate) mod format;
 pub(crate) mod instances;

@@ -26,6 +26,11 @@ impl Cell {
         Self { width: text.chars().count(), text, tone }
     }
 
+    /// Creates a cell from `text` that is already escaped and colored. `plain` is the same text without color.
+    pub(super) fn painted(text: String, plain: &str) -> Self {
+        Self { text, width: plain.chars().count(), tone: Tone::Plain }
+    }
+
     pub(super) fn heading(title: &str) -> Self {
         Self::new(title.to_owned(), Tone::Heading)
     }

@@ -275,7 +275,7 @@ fn why_explains_an_instance_a_sync_group_or_the_node() {
     }
     for name in [None, Some("site")] {
         let text = explanation(&parsed(&pair, name), now(), Style::PLAIN);
-        for part in ["node1: OK", "web is MASTER since", "db is BACKUP since", "  db  BACKUP  start"] {
+        for part in ["node1: OK", "web is MASTER since", "db is BACKUP since", "  db   BACKUP  start"] {
             assert!(text.contains(part), "{text}");
         }
     }

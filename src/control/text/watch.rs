@@ -6,7 +6,7 @@ use chrono::Utc;
 use vrrpd_model::text::visible;
 
 use super::style::{Style, Tone};
-use super::{format, problems, status};
+use super::{changes, problems, status};
 use crate::api::{Change, Health, HealthEvent, Instance, Node, Problem, Selector, Timestamp, json_line};
 
 /// Limit on the lines for one change of the problem list.
@@ -34,7 +34,7 @@ impl Watch {
     /// Returns the output for one line of the event stream, or `None` if there is nothing to print.
     pub fn format(&mut self, line: &str) -> Option<String> {
         if let Ok(change) = serde_json::from_str::<Change>(line) {
-            let text = if self.json { line.to_owned() } else { format::change(&change, self.style) + "\n" };
+            let text = if self.json { line.to_owned() } else { changes::line(&change, self.style) };
             return self.is_selected(&change.name).then_some(text);
         }
         if let Ok(node) = serde_json::from_str::<Node>(line) {

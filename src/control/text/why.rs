@@ -6,10 +6,10 @@ use chrono::{DateTime, Utc};
 
 use vrrpd_proto::takeover::fence::describe_wait;
 
-use super::format::{self, cause, paragraphs, reason_text, time};
+use super::format::{cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
-use super::style::{Style, Tone};
-use super::{admin, legacy, monitors, problems, services, status, vips, virtual_servers};
+use super::style::Style;
+use super::{admin, changes, legacy, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
     BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, NodeExplanation, Quorum,
     ServerExplanation, VirtualServer, Weight,
@@ -39,7 +39,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
         problems::list(&health, now, style),
         monitors::tables(&why.monitors, now, style),
         services::table(slice::from_ref(instance), style),
-        history(changes, style),
+        changes::table(changes, style),
     ])
 }
 
@@ -55,7 +55,7 @@ fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
         sentences(lines, style),
         problems::list(&health, now, style),
         virtual_servers::table(slice::from_ref(server), now, style),
-        history(&why.changes, style),
+        changes::table(&why.changes, style),
     ])
 }
 
@@ -67,20 +67,11 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
     lines.extend(monitors::failing_probes(&node.monitors, now).take(MAX_EXPLAINED));
-    paragraphs([status::opening(node, now, style), sentences(lines, style), history(changes, style)])
+    paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
 }
 
 fn sentences(lines: Vec<String>, style: Style) -> String {
     lines.iter().map(|line| style.sentence(line)).collect()
-}
-
-fn history(changes: &[Change], style: Style) -> String {
-    if changes.is_empty() {
-        return String::new();
-    }
-    let lines: String =
-        changes.iter().map(|change| format!("  {}\n", format::change(change, style))).collect();
-    format!("{}\n{lines}", style.paint(Tone::Heading, "Recent state changes, newest first:"))
 }
 
 fn instance_state(instance: &Instance, changes: &[Change]) -> String {

@@ -50,7 +50,7 @@ silence rs2
 eventually "one is down" "control status" "^  10.1.2.2:80 +DOWN .*- .1. +HTTP_GET /index.html: connection refused, "
 eventually "the quorum is lost" "control status --check" "^CRITICAL - quorum_lost 10.0.0.100:80/tcp: .*; real_server_down 10.1.2.2:80"
 eventually "a monitoring system sees it" "control status --check" "^status 2"
-eventually "why shows the cause" "control why 10.0.0.100:80/tcp" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
+eventually "why shows the cause" "control why 10.0.0.100:80/tcp" "10.1.2.2:80 +UP -> DOWN +check +HTTP_GET /index.html: connection refused"
 eventually "watch prints the change" "cat /tmp/$name.watched" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET"
 eventually "as JSON too" "control status --json" '"virtual_servers":\[\{"name":"10.0.0.100:80/tcp","state":"down"'
 eventually "a misspelt name gets a suggestion" "control why 10.0.0.10:80/tcp" 'did you mean "10.0.0.100:80/tcp"'

@@ -43,7 +43,8 @@ fn status_and_why_report_the_master_and_the_reason() {
         first.signal(Signal::SIGTERM);
         assert_eq!(run_command(&second, &["wait", "web", "master"]).0, Some(0));
         let (_, output) = run_command(&second, &["why", "web"]);
-        assert!(output.contains("BACKUP -> MASTER  release  10.0.0.1 resigned with priority 0"), "{output}");
+        let takeover = output.lines().find(|line| line.contains("BACKUP -> MASTER  release "));
+        assert!(takeover.is_some_and(|line| line.contains("10.0.0.1 resigned with priority 0")), "{output}");
         assert_eq!(run_command(&second, &["wait", "web", "backup", "--timeout", "0.3"]).0, Some(1));
         assert_eq!(run_command(&second, &["status", "wbe"]).0, Some(2));
         assert_eq!(run_command(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));

@@ -198,7 +198,10 @@ fn a_service_that_fails_too_often_causes_a_failover() {
     assert!(!first.has_address(ADDRESS) && !agents.runs(1, "app"));
     lab.assert_holds(Duration::from_secs(2), "node 1 is the last choice", || agents.is_active(&second, 2));
     lab.wait(LIMIT, "the history names the service", || {
-        run_command(&first, &["why"]).1.contains("MASTER -> BACKUP  services  service fs failed: monitor")
+        let why = run_command(&first, &["why"]).1;
+        why.lines().any(|line| {
+            line.contains("MASTER -> BACKUP  services ") && line.contains("service fs failed: monitor")
+        })
     });
 }
 

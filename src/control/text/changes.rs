@@ -1,0 +1,52 @@
+//! Formats state changes: as a table for `vrrpd why`, and one at a time for `vrrpd watch`.
+
+use vrrpd_model::text::visible;
+
+use super::format::cause;
+use super::style::{Style, Tone};
+use super::table::{Cell, align};
+use crate::api::Change;
+
+/// Formats `changes` in indented columns below a heading. Returns an empty string if there are none.
+pub(super) fn table(changes: &[Change], style: Style) -> String {
+    if changes.is_empty() {
+        return String::new();
+    }
+
+    let rows: Vec<_> = changes.iter().map(|change| row(change, style)).collect();
+    let mut text = format!("{}\n", style.paint(Tone::Heading, "Recent state changes, newest first:"));
+    for line in align(&rows, style).lines() {
+        text += &format!("  {line}\n");
+    }
+    text
+}
+
+/// Formats a state change as one line.
+pub(super) fn line(change: &Change, style: Style) -> String {
+    align(&[row(change, style)], style)
+}
+
+fn row(change: &Change, style: Style) -> Vec<Cell> {
+    let object = match &change.real_server {
+        Some(real_server) => format!("{}  {real_server}", change.name),
+        None => change.name.clone(),
+    };
+    vec![
+        Cell::new(change.at.to_string(), Tone::Plain),
+        Cell::new(object, Tone::Plain),
+        Cell::painted(transition(change, style), &transition(change, Style::PLAIN)),
+        Cell::new(change.reason.clone(), Tone::Plain),
+        Cell::new(cause(change), Tone::Plain),
+    ]
+}
+
+fn transition(change: &Change, style: Style) -> String {
+    match &change.from {
+        Some(from) => format!("{} -> {}", state(from, style), state(&change.to, style)),
+        None => state(&change.to, style),
+    }
+}
+
+fn state(state: &str, style: Style) -> String {
+    style.paint(Tone::of_state(state), &visible(&state.to_ascii_uppercase())).into_owned()
+}
