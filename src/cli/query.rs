@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
-use vrrpd_control::api::Node;
+use vrrpd_control::api::{ClusterStatus, Node, Verdict};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
 
@@ -76,8 +76,20 @@ fn nodes(socket: &Path, json: bool) -> Exit {
         }
         Err(error) => return Outcome::error(Exit::Unreachable, describe(&error, socket)).print_reply(),
     };
-    let text = if json { reply.json } else { text::nodes(&reply.value, Utc::now(), Stream::Stdout.style()) };
+    let text = if json { reply.json } else { nodes_text(socket, &reply.value) };
     print_plugin_output(text, reply.value.verdict.exit_status())
+}
+
+fn nodes_text(socket: &Path, cluster: &ClusterStatus) -> String {
+    // Only this node's problems show a cause such as a different password, which the nodes do not compare.
+    let mut own_problems = Vec::new();
+    if cluster.verdict == Verdict::Critical
+        && let Ok(status) = client::status(socket, &[])
+        && let Some(health) = status.value.health
+    {
+        own_problems = health.problems;
+    }
+    text::nodes(cluster, &own_problems, Utc::now(), Stream::Stdout.style())
 }
 
 /// Prints `text` and returns `status`. A failed write is UNKNOWN, because status 1 would mean WARNING.

@@ -8,6 +8,7 @@
 pub mod api;
 pub mod client;
 mod dbus;
+mod diagnosis;
 mod metrics;
 pub mod nodes;
 mod privacy;

@@ -1,6 +1,7 @@
 //! Fixtures shared by the unit tests of this crate.
 
 pub(crate) mod cluster;
+pub(crate) mod pair;
 
 use std::time::Duration;
 

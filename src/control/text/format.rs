@@ -1,6 +1,6 @@
 //! Formats times, counts and state changes for all text outputs.
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::TimeDelta;
 
 use crate::api::{Change, Timestamp};
 
@@ -53,11 +53,6 @@ pub(crate) fn duration(time: TimeDelta) -> String {
 /// Formats a time in the local time zone, to the second.
 pub(crate) fn time(at: Timestamp) -> String {
     at.local("%Y-%m-%d %H:%M:%S")
-}
-
-/// Formats a time like [`time`], but without the date if that is today's.
-pub(super) fn recent_time(at: Timestamp, now: DateTime<Utc>) -> String {
-    if at.local("%F") == Timestamp(now).local("%F") { at.local("%H:%M:%S") } else { time(at) }
 }
 
 /// Formats a number with a regular noun, such as `1 problem` or `2 problems`.

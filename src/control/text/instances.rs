@@ -5,17 +5,36 @@ use vrrpd_proto::engine::Tracked;
 use vrrpd_proto::takeover::fence::describe_wait;
 
 use super::format::duration;
-use super::style::Style;
-use super::table::columns;
+use super::style::{Style, Tone};
+use super::table::{Cell, align};
+use super::vips::SplitBrains;
 use super::{admin, services};
-use crate::api::Instance;
+use crate::api::{Instance, Node};
 
-pub(super) fn table(instances: &[Instance], now: DateTime<Utc>, style: Style) -> String {
+pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
+    if node.instances.is_empty() {
+        return String::new();
+    }
+
     let header = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID", ""];
-    columns(header, instances.iter().map(|instance| row(instance, now)), style)
+    let split_brains = SplitBrains::of(&node.vips);
+    let mut rows = vec![Vec::from(header.map(Cell::heading))];
+    for instance in &node.instances {
+        let mut row = vec![
+            Cell::new(instance.name.clone(), Tone::Plain),
+            Cell::new(
+                instance.state.to_ascii_uppercase(),
+                split_brains.tone(&instance.name, &instance.state),
+            ),
+        ];
+        row.extend(details(instance, now).map(|text| Cell::new(text, Tone::Plain)));
+        rows.push(row);
+    }
+    align(&rows, style)
 }
 
-fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
+/// Returns the cells after the name and the state.
+fn details(instance: &Instance, now: DateTime<Utc>) -> [String; 7] {
     let master = match &instance.master {
         None => "-".to_owned(),
         Some(master) if master.is_self => "this node".to_owned(),
@@ -27,8 +46,6 @@ fn row(instance: &Instance, now: DateTime<Utc>) -> [String; 9] {
         [first, more @ ..] => format!("{} +{}", first.address, more.len()),
     };
     [
-        instance.name.clone(),
-        instance.state.clone(),
         duration(now - instance.since.0),
         priority(instance),
         master,

@@ -1,11 +1,13 @@
 //! Formats the tables of health checks, tracked files, tracked processes and BFD sessions.
 
 use chrono::{DateTime, Utc};
+use vrrpd_proto::health::Code;
 
-use super::format::{duration, paragraphs, recent_time};
+use super::format::{duration, paragraphs};
 use super::style::Style;
 use super::table::columns;
 use crate::api::{BfdSession, Check, Monitors, TrackProcess};
+use crate::diagnosis::Diagnosis;
 
 pub(super) fn tables(monitors: &Monitors, now: DateTime<Utc>, style: Style) -> String {
     let check = |check: &Check| {
@@ -31,13 +33,20 @@ pub(super) fn tables(monitors: &Monitors, now: DateTime<Utc>, style: Style) -> S
     ])
 }
 
-/// Returns a sentence for each failing check with probes, which gives the cause.
-pub(super) fn failing_probes(monitors: &Monitors, now: DateTime<Utc>) -> impl Iterator<Item = String> {
-    let failing = monitors.checks.iter().filter(|check| check.state == "failing" && !check.probes.is_empty());
-    failing.filter_map(move |check| {
-        let since = recent_time(check.since?, now);
-        Some(format!("check {} failing since {since}: {}", check.name, result_with_output(check)))
-    })
+/// Returns the `monitors` whose failure is not among the causes of `diagnosis`.
+pub(super) fn without_causes(monitors: &Monitors, diagnosis: &Diagnosis<'_>) -> Monitors {
+    let mut rest = monitors.clone();
+    for cause in &diagnosis.causes {
+        let name = &cause.problem().object.name;
+        match Code::from_name(&cause.problem().code) {
+            Some(Code::CheckFailed) => rest.checks.retain(|check| check.name != *name),
+            Some(Code::TrackFileFailed) => rest.track_files.retain(|file| file.name != *name),
+            Some(Code::TrackProcessFailed) => rest.track_processes.retain(|process| process.name != *name),
+            Some(Code::BfdDown) => rest.bfd_sessions.retain(|session| session.name != *name),
+            _ => {}
+        }
+    }
+    rest
 }
 
 fn result_with_output(check: &Check) -> String {

@@ -6,10 +6,12 @@ use chrono::{DateTime, Utc};
 use vrrpd_model::text::visible;
 
 use super::format::paragraphs;
+use super::problems;
 use super::style::{Style, Tone};
 use super::table::{self, Cell};
-use super::vips;
-use crate::api::{ClusterNode, ClusterStatus, NodeInstance};
+use super::vips::{self, SplitBrains};
+use crate::api::{ClusterFinding, ClusterNode, ClusterStatus, NodeInstance, Problem};
+use crate::diagnosis::{Diagnosis, Evidence, is_conflict};
 
 /// Limit on the instances that get a column each in a pipe or file. With more, each instance gets a row.
 const MAX_INSTANCE_COLUMNS: usize = 8;
@@ -20,11 +22,19 @@ const MAX_FINDINGS_PER_KIND: usize = 10;
 pub(crate) struct States<'c> {
     node: &'c ClusterNode,
     instances: HashMap<&'c str, &'c NodeInstance>,
+    split_brains: SplitBrains<'c>,
 }
 
 impl<'c> States<'c> {
-    pub(crate) fn of(node: &'c ClusterNode) -> Self {
-        Self { node, instances: node.instances.iter().map(|one| (one.name.as_str(), one)).collect() }
+    /// Returns the states of each node of `cluster`.
+    pub(crate) fn of_all(cluster: &'c ClusterStatus) -> Vec<Self> {
+        let mut all = Vec::new();
+        for node in &cluster.nodes {
+            let instances =
+                node.instances.iter().map(|instance| (instance.name.as_str(), instance)).collect();
+            all.push(Self { node, instances, split_brains: SplitBrains::of(&cluster.vips) });
+        }
+        all
     }
 
     pub(crate) fn node(&self) -> &'c ClusterNode {
@@ -46,7 +56,7 @@ impl<'c> States<'c> {
         if instance.maintenance {
             (text + " (maintenance)", Tone::Warning)
         } else {
-            (text, Tone::of_state(&instance.state))
+            (text, self.split_brains.tone(name, &instance.state))
         }
     }
 
@@ -56,22 +66,30 @@ impl<'c> States<'c> {
     }
 }
 
-/// Formats the table of the nodes and the findings. A pipe gets every finding, each on one line.
-pub fn nodes(cluster: &ClusterStatus, now: DateTime<Utc>, style: Style) -> String {
-    let states: Vec<States<'_>> = cluster.nodes.iter().map(States::of).collect();
+/// Formats the table of the nodes and the findings. A pipe gets every finding, each on one line. Of this node's
+/// `own_problems`, only the causes of a split brain are shown.
+pub fn nodes(cluster: &ClusterStatus, own_problems: &[Problem], now: DateTime<Utc>, style: Style) -> String {
+    let limit = if style.width().is_some() { MAX_FINDINGS_PER_KIND } else { usize::MAX };
+    let listed = cluster.listed_findings(limit);
+    let conflicts: Vec<Problem> =
+        own_problems.iter().filter(|problem| is_conflict(problem)).cloned().collect();
+    let evidence = Evidence { vips: &cluster.vips, problems: &conflicts, instances: &[], findings: &listed };
+    let diagnosis = Diagnosis::new(evidence, limit);
+
+    let states = States::of_all(cluster);
     let wide = node_rows(cluster, &states, true, now);
     let fits = match style.width() {
         Some(width) => table::width(&wide) <= width,
         None => cluster.instances.len() <= MAX_INSTANCE_COLUMNS,
     };
-    let mut parts = vec![vips::lines(&cluster.vips, style)];
+    let mut parts = vec![vips::lines(&diagnosis.vips, style), problems::list(&diagnosis, now, style)];
     if fits {
         parts.push(table::align(&wide, style));
     } else {
         parts.push(table::align(&node_rows(cluster, &states, false, now), style));
         parts.extend(instance_tables(cluster, &states, style));
     }
-    parts.push(findings(cluster, style));
+    parts.push(findings(cluster, &diagnosis.findings, cluster.findings.len() - listed.len(), style));
     paragraphs(parts)
 }
 
@@ -124,20 +142,16 @@ fn instance_rows(cluster: &ClusterStatus, states: &[States<'_>]) -> Vec<Vec<Cell
     [header].into_iter().chain(rows).collect()
 }
 
-fn findings(cluster: &ClusterStatus, style: Style) -> String {
-    let limit = if style.width().is_some() { MAX_FINDINGS_PER_KIND } else { usize::MAX };
-    let listed = cluster.listed_findings(limit);
+fn findings(cluster: &ClusterStatus, findings: &[&ClusterFinding], unlisted: usize, style: Style) -> String {
     let mut text = String::new();
-    let verdicts = vips::summary(&cluster.vips);
-    for finding in
-        listed.iter().filter(|finding| verdicts.iter().all(|(_, text, _)| *text != finding.message))
-    {
+    for finding in findings {
         let lines = style.wrap("", &visible(&finding.message));
         text += &style.paint(Tone::of_verdict(finding.severity), lines.trim_end());
         text.push('\n');
     }
-    if let more @ 1.. = cluster.findings.len() - listed.len() {
-        text += &style.wrap("", &format!("... and {more} more. `vrrpd nodes | less` lists all findings."));
+    if unlisted > 0 {
+        text +=
+            &style.wrap("", &format!("... and {unlisted} more. `vrrpd nodes | less` lists all findings."));
     }
     if let Some(note) = omission(cluster) {
         text += &style.wrap("", &note);

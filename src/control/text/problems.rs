@@ -5,46 +5,64 @@ use vrrpd_model::text::visible;
 
 use super::format::{count, duration, paragraphs, time};
 use super::style::{Style, Tone};
-use crate::api::{Health, Problem, Verdict};
+use crate::api::{Problem, Verdict};
+use crate::diagnosis::{Cause, Diagnosis};
 
-/// Limit on the problems that are shown in full.
-const MAX_PROBLEMS: usize = 20;
-/// Limit on the affected instances and virtual servers that are named for one problem.
-const MAX_AFFECTED: usize = 10;
+/// Limit on the causes that are shown in full.
+pub(super) const MAX_CAUSES: usize = 20;
 
 /// Formats the line that opens `vrrpd status`, such as `lb1: WARNING, 1 problem`.
-pub(super) fn verdict(node: &str, health: &Health, style: Style) -> String {
-    let (node, verdict) = (visible(node), health.verdict);
-    let verdict = style.paint(Tone::of_verdict(verdict), verdict.label());
-    format!("{}: {verdict}, {}\n", style.paint(Tone::Heading, &node), summary(health))
+pub(super) fn verdict(node: &str, verdict: Verdict, diagnosis: &Diagnosis<'_>, style: Style) -> String {
+    let label = style.paint(Tone::of_verdict(verdict), verdict.label());
+    format!("{}: {label}, {}\n", style.paint(Tone::Heading, &visible(node)), summary(verdict, diagnosis))
 }
 
-pub(crate) fn summary(health: &Health) -> String {
-    match health.problems.len() {
-        0 if health.verdict != Verdict::Ok => "clients are affected".to_owned(),
+/// Counts the problems. A cause with its consequences is one problem.
+pub(crate) fn summary(verdict: Verdict, diagnosis: &Diagnosis<'_>) -> String {
+    match diagnosis.causes.len() + diagnosis.omitted {
+        0 if verdict != Verdict::Ok => "clients are affected".to_owned(),
         0 => "no problems".to_owned(),
         number => count(number, "problem"),
     }
 }
 
-/// Formats a paragraph for each problem, worst first.
-pub(super) fn list(health: &Health, now: DateTime<Utc>, style: Style) -> String {
-    let listed = health.listed(MAX_PROBLEMS);
-    let more = match health.problems.len() - listed.len() {
-        0 => String::new(),
-        more => format!("... and {more} more. `vrrpd status --json` lists all problems.\n"),
-    };
-    paragraphs(listed.into_iter().map(|problem| paragraph(problem, now, style)).chain([more]))
+/// Formats a paragraph for each cause.
+pub(super) fn list(diagnosis: &Diagnosis<'_>, now: DateTime<Utc>, style: Style) -> String {
+    let mut parts: Vec<_> = diagnosis.causes.iter().map(|cause| paragraph(cause, now, style)).collect();
+    if diagnosis.omitted > 0 {
+        parts
+            .push(format!("... and {} more. `vrrpd status --json` lists all problems.\n", diagnosis.omitted));
+    }
+    paragraphs(parts)
 }
 
-fn paragraph(problem: &Problem, now: DateTime<Utc>, style: Style) -> String {
-    let mut text = heading(problem, style) + "\n";
-    text += &style.wrap("  Cause:   ", &visible(&problem.cause));
-    text += &format!("  Since:   {} ({} ago)\n", time(problem.since), duration(now - problem.since.0));
-    if let Some(names) = affected(problem) {
-        text += &style.wrap("  Affects: ", &visible(&names));
+fn paragraph(cause: &Cause<'_>, now: DateTime<Utc>, style: Style) -> String {
+    let problem = cause.problem();
+    let mut text = first_line(problem, style);
+    text += &style.field("Action", cause.remedy());
+    if let Some(alternative) = cause.alternative() {
+        text += &style.field("Or", alternative);
     }
-    text + &style.wrap("  Action:  ", &visible(&problem.remedy))
+
+    for consequence in cause.consequences() {
+        text += &style.field(consequence.label(), &format!("{} [{}]", consequence.text, consequence.code));
+    }
+    if let Some(names) = cause.affected() {
+        text += &style.field("Affects", &names);
+    }
+
+    text +=
+        &style.field("Since", &format!("{} ({} ago)", time(problem.since), duration(now - problem.since.0)));
+    text + &style.field("Code", &format!("{} ({} {})", problem.code, kind(problem), problem.object.name))
+}
+
+/// Formats the severity and the cause, which is aligned with the fields below it.
+fn first_line(problem: &Problem, style: Style) -> String {
+    let verdict = Verdict::from(problem.severity);
+    let label = verdict.label();
+    // The color is added after wrapping, because its escape sequences take no space.
+    let lines = style.wrap(&format!("{label:<11}"), &visible(&problem.cause));
+    lines.replacen(label, &style.paint(Tone::of_verdict(verdict), label), 1)
 }
 
 /// Formats the severity, code and object, such as `WARNING  check_failed  check haproxy`.
@@ -60,17 +78,6 @@ pub(super) fn subject(problem: &Problem) -> String {
 }
 
 /// Returns the type of the problem's object in words.
-pub(crate) fn kind(problem: &Problem) -> String {
+fn kind(problem: &Problem) -> String {
     problem.object.kind.replace("bfd", "BFD").replace('_', " ")
-}
-
-/// Names what the problem affects, unless that is only its own object or the whole node.
-pub(crate) fn affected(problem: &Problem) -> Option<String> {
-    if problem.affects.iter().all(|name| *name == problem.object.name) {
-        return None;
-    }
-    Some(match problem.affects.split_at_checked(MAX_AFFECTED) {
-        Some((named, more)) if !more.is_empty() => format!("{} and {} more", named.join(", "), more.len()),
-        _ => problem.affects.join(", "),
-    })
 }

@@ -6,6 +6,7 @@ use super::format::paragraphs;
 use super::style::Style;
 use super::{instances, legacy, monitors, problems, services, vips, virtual_servers};
 use crate::api::Node;
+use crate::diagnosis::{Diagnosis, Evidence};
 
 const TOO_OLD: &str = "The running daemon is too old to report all problems; `vrrpd upgrade` replaces it with the installed binary";
 const EDITED: &str =
@@ -15,7 +16,7 @@ const EDITED: &str =
 pub fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     paragraphs([
         opening(node, now, style),
-        instances::table(&node.instances, now, style),
+        instances::table(node, now, style),
         monitors::tables(&node.monitors, now, style),
         services::table(&node.instances, style),
         virtual_servers::table(&node.virtual_servers, now, style),
@@ -32,7 +33,11 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     if let Some(error) = &node.virtual_servers_error {
         unavailable += &style.sentence(&format!("The state of the virtual servers is unknown: {error}"));
     }
-    let verdict = problems::verdict(&node.node, &health, style);
+
+    let evidence =
+        Evidence { vips: &node.vips, problems: &health.problems, instances: &node.instances, findings: &[] };
+    let diagnosis = Diagnosis::new(evidence, problems::MAX_CAUSES);
+    let verdict = problems::verdict(&node.node, health.verdict, &diagnosis, style);
     let verdict = match node.health {
         Some(_) => verdict,
         // The absence of derived problems does not show that the node is healthy.
@@ -41,8 +46,8 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     };
     let edited = if node.config_edited { style.sentence(EDITED) } else { String::new() };
     paragraphs([
-        verdict + &vips::lines(&node.vips, style),
-        problems::list(&health, now, style),
+        verdict + &vips::lines(&diagnosis.vips, style),
+        problems::list(&diagnosis, now, style),
         unavailable,
         edited,
     ])

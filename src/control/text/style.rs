@@ -82,6 +82,11 @@ impl Style {
         lines + "\n"
     }
 
+    /// Escapes and wraps `text` after an indented label, such as `Action:`.
+    pub(super) fn field(self, label: &str, text: &str) -> String {
+        self.wrap(&format!("  {:<9}", format!("{label}:")), &visible(text))
+    }
+
     /// Escapes and wraps a sentence, and ends it with a period and a newline.
     pub(crate) fn sentence(self, text: &str) -> String {
         self.wrap("", &format!("{}.", visible(text.trim_end_matches('.'))))

@@ -99,12 +99,6 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
     let check = &node.monitors.checks[0];
     assert_eq!((&*check.detail, &*check.output, check.exit_status), (cause, "", None));
     assert_eq!(node.health.as_ref().unwrap().problems[0].remedy, "Repair the service.");
-    let since = check.since.unwrap();
-    for (days, shown) in [(0, since.local("%H:%M:%S")), (2, format::time(since))] {
-        let now = since.0 + chrono::TimeDelta::days(days);
-        let sentences: Vec<String> = monitors::failing_probes(&node.monitors, now).collect();
-        assert_eq!(sentences, [format!("check haproxy failing since {shown}: {cause}")]);
-    }
 }
 
 #[test]
@@ -144,15 +138,15 @@ fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     insta::assert_snapshot!(text.replace(&format::time(cache.clock().at(at(59))), "TIME"), @r"
     node1: CRITICAL, 1 problem
     web is held by a failing node: check haproxy is failing on node1
-      Action:  Repair what `vrrpd status` reports on node1.
     db has an unknown master: node1 is BACKUP
 
-    WARNING  check_failed  check haproxy
-      Cause:   Check haproxy exited with status 7
-      Since:   TIME (00:00:41 ago)
-      Affects: web
+    WARNING    Check haproxy exited with status 7
       Action:  Repair the service that the `vrrp_script` checks. Run the
                script by hand to see its full output.
+      Or:      Repair what `vrrpd status` reports on node1.
+      Affects: web
+      Since:   TIME (00:00:41 ago)
+      Code:    check_failed (check haproxy)
 
     NAME  STATE   SINCE     PRIORITY  MASTER     ADDRESS         INTERFACE  VRID
     web   MASTER  00:01:40  150       this node  10.0.0.100/24   eth0       51

@@ -1,4 +1,4 @@
-//! Formats `vrrpd why`: the state in sentences, the problems, and the recent state changes with their causes.
+//! Formats `vrrpd why`: the problems, the state in sentences, and the recent state changes with their causes.
 
 use std::slice;
 
@@ -14,6 +14,7 @@ use crate::api::{
     BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, NodeExplanation, Quorum,
     ServerExplanation, VirtualServer, Weight,
 };
+use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
 /// Limit on the instances, and on the virtual servers, that get a sentence when several are explained.
 const MAX_EXPLAINED: usize = 20;
@@ -30,15 +31,23 @@ pub fn explanation(explanation: &Explanation, now: DateTime<Utc>, style: Style) 
 fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> String {
     let InstanceExplanation { instance, changes, .. } = why;
     let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::instance_problems(instance)));
-    let mut lines = vec![instance_state(instance, changes)];
-    lines.extend(monitors::failing_probes(&why.monitors, now).take(MAX_EXPLAINED));
+    let instances = slice::from_ref(instance);
+    let evidence = Evidence { vips: &why.vips, problems: &health.problems, instances, findings: &[] };
+    let diagnosis = Diagnosis::new(evidence, problems::MAX_CAUSES);
+
+    let mut lines = vec![instance_state(instance, changes, &health)];
+    if !instance.faults.is_empty() && !has_local_failure(instance, &health) {
+        lines.push(format!("{} cannot become MASTER: {}", instance.name, instance.faults.join(", ")));
+    }
     lines.extend(instance_details(instance));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
+
     paragraphs([
-        vips::lines(&why.vips, style) + &sentences(lines, style),
-        problems::list(&health, now, style),
-        monitors::tables(&why.monitors, now, style),
-        services::table(slice::from_ref(instance), style),
+        vips::lines(&diagnosis.vips, style),
+        problems::list(&diagnosis, now, style),
+        sentences(lines, style),
+        monitors::tables(&monitors::without_causes(&why.monitors, &diagnosis), now, style),
+        services::table(instances, style),
         changes::table(changes, style),
     ])
 }
@@ -51,9 +60,10 @@ fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
         lines.push(format!("The sorry server {} receives all traffic", sorry.address));
     }
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
+    let evidence = Evidence { problems: &health.problems, ..Evidence::default() };
     paragraphs([
         sentences(lines, style),
-        problems::list(&health, now, style),
+        problems::list(&Diagnosis::new(evidence, problems::MAX_CAUSES), now, style),
         virtual_servers::table(slice::from_ref(server), now, style),
         changes::table(&why.changes, style),
     ])
@@ -61,12 +71,14 @@ fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
 
 fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>, style: Style) -> String {
     let mut lines = Vec::new();
-    lines.extend(node.instances.iter().take(MAX_EXPLAINED).map(|one| instance_state(one, changes)));
+    let health = legacy::health(node);
+    for instance in node.instances.iter().take(MAX_EXPLAINED) {
+        lines.push(instance_state(instance, changes, &health));
+    }
     lines.extend(node.virtual_servers.iter().take(MAX_EXPLAINED).map(server_state));
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
-    lines.extend(monitors::failing_probes(&node.monitors, now).take(MAX_EXPLAINED));
     paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
 }
 
@@ -74,24 +86,34 @@ fn sentences(lines: Vec<String>, style: Style) -> String {
     lines.iter().map(|line| style.sentence(line)).collect()
 }
 
-fn instance_state(instance: &Instance, changes: &[Change]) -> String {
+/// Whether a problem already describes why `instance` is in FAULT or has a lower priority.
+fn has_local_failure(instance: &Instance, health: &Health) -> bool {
+    health
+        .problems
+        .iter()
+        .any(|problem| problem.affects.contains(&instance.name) && is_local_failure(problem))
+}
+
+fn instance_state(instance: &Instance, changes: &[Change], health: &Health) -> String {
+    let state = instance.state.to_ascii_uppercase();
+    let sentence = format!("{} is {state} since {}", instance.name, time(instance.since));
+    if instance.state != "master" && has_local_failure(instance, health) {
+        return sentence;
+    }
+
     let last = changes
         .iter()
         .find(|change| change.name == instance.name)
         .filter(|last| last.to == instance.state && !last.earlier_run);
     // With many instances, `changes` may not reach back to this instance's last change.
     let reason = last.map_or_else(|| reason_text(&instance.reason, &instance.faults.join(", ")), cause);
-    let state = instance.state.to_ascii_uppercase();
-    format!("{} is {state} since {}: {reason}", instance.name, time(instance.since))
+    format!("{sentence}: {reason}")
 }
 
 /// Describes what determines an instance's priority, what it is waiting for, and when it would take over.
 fn instance_details(instance: &Instance) -> Vec<String> {
     let Instance { name, priority, configured_priority, .. } = instance;
     let mut lines = Vec::new();
-    if !instance.faults.is_empty() {
-        lines.push(format!("{name} cannot become MASTER: {}", instance.faults.join(", ")));
-    }
     lines.extend(admin::sentences(instance));
     lines.extend(services::sentences(instance));
     if let Some(fence) = &instance.waits_for_fence {

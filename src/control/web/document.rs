@@ -11,6 +11,7 @@ use super::html::Html;
 use super::table::TIME_FORMAT;
 use super::{health, instances, monitors, nodes, servers, timeline};
 use crate::api::{Timestamp, Verdict};
+use crate::diagnosis::{Diagnosis, Evidence};
 use crate::privacy::Audience;
 use crate::state::StateCache;
 
@@ -18,6 +19,8 @@ const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 /// Limit on the state changes that the page lists.
 const MAX_CHANGES: usize = 50;
+/// Limit on the causes that the page shows.
+const MAX_CAUSES: usize = 50;
 
 /// The HTTP content type of the status page.
 pub(crate) const CONTENT_TYPE: &str = "text/html; charset=utf-8";
@@ -49,17 +52,27 @@ pub(crate) fn document(
         .as_mut()
         .and_then(|node| node.health.take())
         .unwrap_or_else(|| audience.view(cache.unavailable()).health);
+
+    let cluster = if node.is_some() { cache.cluster() } else { None };
+    let findings = cluster.as_deref().map(nodes::listed_findings).unwrap_or_default();
+    let mut evidence = Evidence { problems: &health.problems, findings: &findings, ..Evidence::default() };
+    if let Some(node) = &node {
+        evidence.vips = &node.vips;
+        evidence.instances = &node.instances;
+    }
+    let diagnosis = Diagnosis::new(evidence, MAX_CAUSES);
+
     begin(&mut out, name, health.verdict);
-    health::verdict(&mut out, name, &health, node.as_ref());
-    health::problems(&mut out, &health, now);
+    health::verdict(&mut out, name, health.verdict, &diagnosis, node.as_ref());
+    health::problems(&mut out, &diagnosis, now);
     if let Some(node) = &node {
         let mut changes = cache.recent_changes(node, usize::MAX);
         timeline::write(&mut out, audience, &node.instances, &changes, now);
         changes.truncate(MAX_CHANGES);
-        if let Some(cluster) = cache.cluster() {
-            nodes::write(&mut out, &cluster, now);
+        if let Some(cluster) = &cluster {
+            nodes::write(&mut out, cluster, &diagnosis.findings, now);
         }
-        instances::instances(&mut out, cache, audience, &node.instances, now);
+        instances::instances(&mut out, cache, audience, node, now);
         monitors::write(&mut out, &node.monitors, now);
         instances::services(&mut out, &node.instances);
         servers::write(&mut out, node, now);

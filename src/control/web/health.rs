@@ -5,49 +5,68 @@ use vrrpd_proto::health::Code;
 
 use super::html::Html;
 use super::table::{TIME_FORMAT, badge, class, not_shown};
-use crate::api::{Health, Node, Problem, Verdict, VipStatus};
+use crate::api::{Node, Verdict};
+use crate::diagnosis::{Cause, Diagnosis, VipLine};
 use crate::text::format::duration;
-use crate::text::{Tone, problems, vips};
-
-/// Limit on the problems that the page shows.
-const MAX_PROBLEMS: usize = 50;
+use crate::text::vips::SplitBrains;
+use crate::text::{Tone, problems};
 
 /// Writes the page header: the node's name and verdict, the number of instances in each state, and the verdicts on the VIPs.
-pub(super) fn verdict(out: &mut Html, name: &str, health: &Health, node: Option<&Node>) {
-    let instances = node.map_or(&[][..], |node| &node.instances);
-    out.element("<header class=\"", class(Tone::of_verdict(health.verdict)), "\">");
+pub(super) fn verdict(
+    out: &mut Html,
+    name: &str,
+    verdict: Verdict,
+    diagnosis: &Diagnosis<'_>,
+    node: Option<&Node>,
+) {
+    out.element("<header class=\"", class(Tone::of_verdict(verdict)), "\">");
     out.element("<h1>", name, "</h1>");
-    out.element("<p class=\"verdict\"><strong>", health.verdict.label(), "</strong> ");
-    out.element("", problems::summary(health), "</p><p class=\"counts\">");
-    for state in ["master", "backup", "fault", "init"] {
-        if let count @ 1.. = instances.iter().filter(|instance| instance.state == state).count() {
-            badge(out, Tone::of_state(state), &format!("{count} {}", state.to_ascii_uppercase()));
-        }
+    out.element("<p class=\"verdict\"><strong>", verdict.label(), "</strong> ");
+    out.element("", problems::summary(verdict, diagnosis), "</p><p class=\"counts\">");
+    if let Some(node) = node {
+        state_counts(out, node);
     }
     out.markup("</p>\n");
-    vip_verdicts(out, node.map_or(&[], |node| &node.vips));
+
+    for line in &diagnosis.vips {
+        vip_line(out, line);
+    }
     out.markup("</header>\n");
 }
 
-fn vip_verdicts(out: &mut Html, statuses: &[VipStatus]) {
-    for (severity, message, advice) in vips::summary(statuses) {
-        out.markup("<div class=\"vip\">");
-        // An unknown master is no alarm, but must not look like a success.
-        if severity != Verdict::Ok {
-            badge(out, Tone::of_verdict(severity), severity.label());
+fn state_counts(out: &mut Html, node: &Node) {
+    let split_brains = SplitBrains::of(&node.vips);
+    for state in ["master", "backup", "fault", "init"] {
+        let instances = node.instances.iter().filter(|instance| instance.state == state);
+        let tones: Vec<Tone> = instances.map(|instance| split_brains.tone(&instance.name, state)).collect();
+        if !tones.is_empty() {
+            let tone = if tones.contains(&Tone::Critical) { Tone::Critical } else { Tone::of_state(state) };
+            badge(out, tone, &format!("{} {}", tones.len(), state.to_ascii_uppercase()));
         }
-        out.markup("<div><p class=\"message\">");
-        text_with_code(out, &message);
-        out.markup("</p>");
-        if let Some(advice) = advice {
-            remedy(out, advice);
-        }
-        out.markup("</div></div>\n");
     }
 }
 
-fn remedy(out: &mut Html, text: &str) {
-    out.markup("<p><b>What to do:</b> ");
+fn vip_line(out: &mut Html, line: &VipLine<'_>) {
+    out.markup("<div class=\"vip\">");
+    // An unknown master is no alarm, but must not look like a success.
+    if line.severity != Verdict::Ok {
+        badge(out, Tone::of_verdict(line.severity), line.severity.label());
+    }
+    out.markup("<div><p class=\"message\">");
+    text_with_code(out, &line.text);
+    out.markup("</p>");
+
+    if let Some(detail) = line.detail {
+        field(out, "Cause", detail);
+    }
+    if let Some(remedy) = line.remedy {
+        field(out, "What to do", remedy);
+    }
+    out.markup("</div></div>\n");
+}
+
+fn field(out: &mut Html, label: &str, text: &str) {
+    out.element("<p><b>", label, ":</b> ");
     text_with_code(out, text);
     out.markup("</p>");
 }
@@ -59,20 +78,20 @@ fn text_with_code(out: &mut Html, text: &str) {
     }
 }
 
-pub(super) fn problems(out: &mut Html, health: &Health, now: DateTime<Utc>) {
-    let listed = health.listed(MAX_PROBLEMS);
-    if listed.is_empty() {
+pub(super) fn problems(out: &mut Html, diagnosis: &Diagnosis<'_>, now: DateTime<Utc>) {
+    if diagnosis.causes.is_empty() {
         return;
     }
     out.markup("<h2>Problems</h2>\n<ul class=\"problems\">\n");
-    for problem in &listed {
-        card(out, problem, now);
+    for cause in &diagnosis.causes {
+        card(out, cause, now);
     }
     out.markup("</ul>\n");
-    not_shown(out, health.problems.len() - listed.len(), "problems", "vrrpd status --json");
+    not_shown(out, diagnosis.omitted, "problems", "vrrpd status --json");
 }
 
-fn card(out: &mut Html, problem: &Problem, now: DateTime<Utc>) {
+fn card(out: &mut Html, cause: &Cause<'_>, now: DateTime<Utc>) {
+    let problem = cause.problem();
     let verdict = Verdict::from(problem.severity);
     let tone = Tone::of_verdict(verdict);
     out.element("<li class=\"", class(tone), "\"><h3>");
@@ -81,10 +100,20 @@ fn card(out: &mut Html, problem: &Problem, now: DateTime<Utc>) {
     out.element(" <span>", title, ": ");
     out.element("", &problem.object.name, "</span></h3>");
     out.element("<p>", &problem.cause, "</p>");
-    remedy(out, &problem.remedy);
+
+    field(out, "What to do", cause.remedy());
+    if let Some(alternative) = cause.alternative() {
+        field(out, "Or", alternative);
+    }
+    for consequence in cause.consequences() {
+        out.element("<p class=\"consequence\">", consequence.label(), ": ");
+        text_with_code(out, consequence.text);
+        out.element(" &middot; <code>", consequence.code, "</code></p>");
+    }
+
     out.element("<small><code>", &problem.code, "</code> &middot; since ");
     out.text(&format!("{} ({} ago)", problem.since.local(TIME_FORMAT), duration(now - problem.since.0)));
-    if let Some(names) = problems::affected(problem) {
+    if let Some(names) = cause.affected() {
         out.element(" &middot; affects ", names, "");
     }
     out.markup("</small></li>\n");

@@ -3,10 +3,11 @@
 use chrono::{DateTime, Utc};
 
 use super::html::Html;
-use super::table::{name_cell, section, since_cell, state_cell, value_cell};
-use crate::api::{Change, Instance, takeovers};
+use super::table::{name_cell, section, since_cell, state_cell, state_cell_with_tone, value_cell};
+use crate::api::{Change, Instance, Node, takeovers};
 use crate::privacy::Audience;
 use crate::state::StateCache;
+use crate::text::vips::SplitBrains;
 use crate::text::{self, format};
 
 /// Limit on the VIPs that are listed for one instance.
@@ -16,15 +17,16 @@ pub(super) fn instances(
     out: &mut Html,
     cache: &StateCache,
     audience: Audience,
-    instances: &[Instance],
+    node: &Node,
     now: DateTime<Utc>,
 ) {
     let header = ["Instance", "State", "For", "Virtual IPs", "Master", "Priority", "Reason"];
-    section(out, "VRRP instances", &header, instances, |out, instance| {
+    let split_brains = SplitBrains::of(&node.vips);
+    section(out, "VRRP instances", &header, &node.instances, |out, instance| {
         let interface = instance.interface.as_deref().unwrap_or("no interface");
         let group = instance.group.as_ref().map_or(String::new(), |group| format!(", group {group}"));
         name_cell(out, &instance.name, &format!("{interface}, VRID {}{group}", instance.vrid));
-        state_cell(out, &instance.state);
+        state_cell_with_tone(out, &instance.state, split_brains.tone(&instance.name, &instance.state));
         since_cell(out, Some(instance.since), now);
         vips_cell(out, instance);
         let master = match &instance.master {

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::html::Html;
 use super::table::{badge, class, name_cell, not_shown, table, value_cell};
-use crate::api::{ClusterNode, ClusterStatus};
+use crate::api::{ClusterFinding, ClusterNode, ClusterStatus};
 use crate::text::Tone;
 use crate::text::nodes::{States, label, last_seen, omission};
 
@@ -17,8 +17,19 @@ const MAX_FINDINGS_PER_KIND: usize = 5;
 /// The subcommand that prints what the page omits.
 const COMMAND: &str = "vrrpd nodes";
 
-pub(super) fn write(out: &mut Html, cluster: &ClusterStatus, now: DateTime<Utc>) {
-    let states: Vec<States<'_>> = cluster.nodes.iter().map(States::of).collect();
+/// Returns the findings for which the page has space.
+pub(super) fn listed_findings(cluster: &ClusterStatus) -> Vec<&ClusterFinding> {
+    cluster.listed_findings(MAX_FINDINGS_PER_KIND)
+}
+
+/// Writes the section. `remaining` are those of [`listed_findings`] that the top of the page does not show.
+pub(super) fn write(
+    out: &mut Html,
+    cluster: &ClusterStatus,
+    remaining: &[&ClusterFinding],
+    now: DateTime<Utc>,
+) {
+    let states = States::of_all(cluster);
     let names: Vec<&str> = cluster.instances.iter().map(|instance| instance.name.as_str()).collect();
     let (columns, rows) =
         if names.len() <= MAX_INSTANCE_COLUMNS { (&names[..], &[][..]) } else { (&[][..], &names[..]) };
@@ -33,7 +44,8 @@ pub(super) fn write(out: &mut Html, cluster: &ClusterStatus, now: DateTime<Utc>)
             state_cell(out, name, states.describe(name));
         }
     });
-    findings(out, cluster);
+    findings(out, remaining);
+    not_shown(out, cluster.findings.len() - listed_findings(cluster).len(), "findings", "vrrpd nodes --json");
     if !rows.is_empty() {
         let labels: Vec<String> = cluster.nodes.iter().map(|node| label(cluster, node)).collect();
         let header: Vec<&str> = ["Instance"].into_iter().chain(labels.iter().map(String::as_str)).collect();
@@ -72,18 +84,16 @@ fn state_cell(out: &mut Html, title: &str, (text, tone): (String, Tone)) {
     out.markup("</td>");
 }
 
-fn findings(out: &mut Html, cluster: &ClusterStatus) {
-    let listed = cluster.listed_findings(MAX_FINDINGS_PER_KIND);
+fn findings(out: &mut Html, listed: &[&ClusterFinding]) {
     if listed.is_empty() {
         return;
     }
     out.markup("<ul class=\"problems\">\n");
-    for finding in &listed {
+    for finding in listed {
         out.element("<li class=\"", class(Tone::of_verdict(finding.severity)), "\">");
         out.element("", &finding.message, "</li>\n");
     }
     out.markup("</ul>\n");
-    not_shown(out, cluster.findings.len() - listed.len(), "findings", "vrrpd nodes --json");
 }
 
 #[cfg(test)]
@@ -93,7 +103,7 @@ mod tests {
 
     fn render(cluster: &ClusterStatus) -> String {
         let mut out = Html::default();
-        write(&mut out, cluster, now());
+        write(&mut out, cluster, &listed_findings(cluster), now());
         out.into_string()
     }
 

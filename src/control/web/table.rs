@@ -72,8 +72,12 @@ pub(super) fn name_cell(out: &mut Html, name: &str, subtitle: &str) {
 
 /// Writes a cell with a state as named in JSON.
 pub(super) fn state_cell(out: &mut Html, state: &str) {
+    state_cell_with_tone(out, state, Tone::of_state(state));
+}
+
+pub(super) fn state_cell_with_tone(out: &mut Html, state: &str, tone: Tone) {
     out.markup("<td class=\"state\">");
-    badge(out, Tone::of_state(state), &state.to_ascii_uppercase());
+    badge(out, tone, &state.to_ascii_uppercase());
     out.markup("</td>");
 }
 

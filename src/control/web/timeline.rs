@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::html::Html;
-use super::table::{badge, class};
+use super::table::class;
 use crate::api::{Change, Instance, Timestamp};
 use crate::privacy::Audience;
 use crate::text::{Tone, format};
@@ -60,12 +60,14 @@ fn axis(out: &mut Html, now: DateTime<Utc>) {
     out.markup("<span>now</span></small>\n");
 }
 
+/// Writes the key to the colors. It uses no badges, which would look like current states.
 fn legend(out: &mut Html) {
-    out.markup("<p class=\"counts\">");
+    out.markup("<small class=\"legend\">");
     for state in ["master", "backup", "fault", "stop"] {
-        badge(out, Tone::of_state(state), &state.to_ascii_uppercase());
+        out.element("<span><i class=\"swatch ", class(Tone::of_state(state)), "\"></i>");
+        out.element("", state.to_ascii_uppercase(), "</span>");
     }
-    out.markup("<span class=\"badge unrecorded\">not recorded</span></p>\n");
+    out.markup("<span><i class=\"swatch unrecorded\"></i>not recorded</span></small>\n");
 }
 
 fn row(out: &mut Html, name: &str, changes: &[Change], now: DateTime<Utc>) {

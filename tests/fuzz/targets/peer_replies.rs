@@ -50,7 +50,7 @@ pub(super) fn run(input: &[u8]) {
     let [nodes, page, metrics] = ["/v1/nodes", "/", "/metrics"]
         .map(|path| block_on(request(&service, format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())));
     let cluster = serde_json::from_str(split_response(&nodes).1).unwrap();
-    assert_printable(&text::nodes(&cluster, Utc::now(), Style::new(false, Some(80))));
+    assert_printable(&text::nodes(&cluster, &[], Utc::now(), Style::new(false, Some(80))));
     assert!(!split_response(&page).1.contains("<img"), "the page has an element from the report");
     assert_printable(split_response(&metrics).1);
 }

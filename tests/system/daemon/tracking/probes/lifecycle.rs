@@ -140,7 +140,7 @@ fn the_checker_process_runs_only_while_an_instance_tracks_a_probe() {
     let mut why = String::new();
     lab.wait(LIMIT, "`why` names the check", || {
         why = run_command(&node, &["why", "VI_1"]).1;
-        why.contains("check port failing since ") && why.contains("`probe` line")
+        why.contains("Health check port failed") && why.contains("`probe` line")
     });
     assert!(!why.contains("script") && !why.contains("exit"), "{why}");
 

@@ -1,0 +1,86 @@
+//! Which problem accounts for which other problem, finding or verdict of the same instance.
+
+use vrrpd_proto::health::{Code, Severity};
+
+use crate::api::{Problem, VipVerdict};
+
+/// The codes that another problem can account for. None of them accounts for another.
+pub(super) const EFFECTS: [Code; 3] = [Code::SplitBrain, Code::NoStandby, Code::ConfigDrift];
+
+/// What becomes of the remedy of a verdict once a problem accounts for the verdict.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum VerdictRemedy {
+    /// The problem's remedy is more specific.
+    Dropped,
+    /// The verdict's remedy may end the outage from another node, so it is offered too.
+    Alternative,
+    /// The problem's remedy assumes that there is no outage.
+    Preferred,
+}
+
+/// Whether `cause` accounts for the problem or finding `effect`.
+pub(super) fn explains(cause: &Problem, effect: Code) -> bool {
+    let Some(code) = Code::from_name(&cause.code) else { return false };
+    // As warnings, these codes stand for conditions under which the election works.
+    let breaks_election = cause.severity == Severity::Critical;
+    match (code, effect) {
+        (Code::ConfigMismatch | Code::VridMismatch, Code::ConfigDrift) => true,
+        (Code::ConfigMismatch | Code::VridMismatch, Code::SplitBrain | Code::NoStandby)
+        | (Code::AdvertsBlocked | Code::AdvertSendFailed | Code::DuplicateAddress, Code::SplitBrain) => {
+            breaks_election
+        }
+        _ => false,
+    }
+}
+
+/// Whether `problem` is, or accounts for, the problem or finding `code`.
+pub(super) fn covers(problem: &Problem, code: Code) -> bool {
+    problem.code == code.as_str() || explains(problem, code)
+}
+
+/// Returns `None` unless `problem` accounts for `verdict`. `is_master` is whether the instance is MASTER on this node.
+pub(super) fn explains_verdict(
+    problem: &Problem,
+    verdict: VipVerdict,
+    is_master: bool,
+) -> Option<VerdictRemedy> {
+    let code = Code::from_name(&problem.code)?;
+    let is_critical = problem.severity == Severity::Critical;
+    let is_failure = is_local_failure(problem);
+    let remedy = match verdict {
+        VipVerdict::SplitBrain if covers(problem, Code::SplitBrain) => VerdictRemedy::Dropped,
+        VipVerdict::NoStandby if covers(problem, Code::NoStandby) => VerdictRemedy::Dropped,
+        VipVerdict::NoStandby if !is_master && (is_failure || code == Code::Maintenance) => {
+            VerdictRemedy::Dropped
+        }
+        VipVerdict::NoMaster if is_critical && matches!(code, Code::ConfigMismatch | Code::VipMissing) => {
+            VerdictRemedy::Dropped
+        }
+        VipVerdict::NoMaster if is_critical && is_failure => VerdictRemedy::Alternative,
+        VipVerdict::NoMaster if code == Code::Maintenance => VerdictRemedy::Preferred,
+        VipVerdict::MasterFailing if is_master && is_failure => VerdictRemedy::Alternative,
+        _ => return None,
+    };
+    Some(remedy)
+}
+
+/// Whether `problem` puts its instances into FAULT or lowers their priority.
+pub(crate) fn is_local_failure(problem: &Problem) -> bool {
+    matches!(
+        Code::from_name(&problem.code),
+        Some(
+            Code::InterfaceDown
+                | Code::InstanceFault
+                | Code::CheckFailed
+                | Code::TrackFileFailed
+                | Code::TrackProcessFailed
+                | Code::BfdDown
+                | Code::ServiceFailed
+        )
+    )
+}
+
+/// Whether `problem` shows why the nodes do not hold a common election.
+pub(crate) fn is_conflict(problem: &Problem) -> bool {
+    explains(problem, Code::SplitBrain)
+}

@@ -1,0 +1,229 @@
+//! Tests of what an operator reads during ordinary failures of a simulated pair.
+
+use std::time::Duration;
+
+use vrrpd_model::units::IfName;
+
+use crate::privacy::Audience;
+use crate::state::StateCache;
+use crate::test_support::explain;
+use crate::test_support::pair::Pair;
+use crate::text::{self, Style};
+use crate::web;
+
+const LB1: usize = 0;
+const LB2: usize = 1;
+const FAILURE_DURATION: Duration = Duration::from_secs(150);
+
+const WEB: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\nadvert_int 1\n\
+                   mcast_src_ip 192.0.2.1\nauthentication {\nauth_type PASS\nauth_pass first\n}\n\
+                   virtual_ipaddress {\n192.0.2.100/24\n}\n}\n";
+const SPLIT_BRAIN: &str = "has a split brain";
+const CHECK_FAILED: &str = "Health check haproxy failed";
+const REPAIR_SERVICE: &str = "Repair the service";
+
+/// What the first five lines must contain.
+struct Opening {
+    clients: &'static str,
+    cause: &'static str,
+    action: &'static str,
+}
+
+/// Starts a pair, in which lb2 gets its own address and a lower priority.
+fn start(first: &str, second: &str) -> Pair {
+    let second = second.replace("priority 150", "priority 100").replace("192.0.2.1\n", "192.0.2.2\n");
+    Pair::start([first, &second])
+}
+
+/// Returns a pair that has run with `setting` replaced on lb2.
+fn differing(setting: &str, replacement: &str) -> Pair {
+    let mut pair = start(WEB, &WEB.replace(setting, replacement));
+    pair.lan.run_for(FAILURE_DURATION);
+    pair
+}
+
+/// Returns a pair whose check, which has `weight`, has been failing on `hosts`.
+fn failing_check(weight: i32, hosts: &[usize]) -> Pair {
+    let instance = WEB.replace("advert_int", "track_script {\nhaproxy\n}\nadvert_int");
+    let configuration = format!("vrrp_script haproxy {{\nscript /bin/true\nweight {weight}\n}}\n{instance}");
+    let mut pair = start(&configuration, &configuration);
+    for host in hosts {
+        pair.lan.set_check(*host, "haproxy", false).unwrap();
+    }
+    pair.lan.run_for(FAILURE_DURATION);
+    pair
+}
+
+fn status(pair: &Pair, cache: &StateCache) -> String {
+    text::table(&cache.node(None).unwrap(), pair.now, Style::PLAIN)
+}
+
+/// Checks the views of `host` with and without a `nodes` line, and returns them for a snapshot.
+fn views(pair: &Pair, host: usize, opening: &Opening) -> String {
+    let without = checked_views(pair, &pair.cache(host), opening);
+    let with = checked_views(pair, &pair.cache_with_nodes(host), opening);
+    format!("=== Without `nodes`\n{without}\n=== With `nodes`\n{with}")
+}
+
+fn checked_views(pair: &Pair, cache: &StateCache, opening: &Opening) -> String {
+    let status = status(pair, cache);
+    let why = text::explanation(&explain(cache, None), pair.now, Style::PLAIN);
+    for view in [&status, &why] {
+        for part in [opening.clients, opening.cause, opening.action] {
+            assert!(view.lines().take(5).any(|line| line.contains(part)), "{part}:\n{view}");
+        }
+        assert_eq!(view.matches("Action:").count(), 1, "{view}");
+    }
+
+    let page = web::document(cache, Audience::Trusted, true, pair.now);
+    assert_eq!(page.matches("What to do:").count(), 1, "{page}");
+    if opening.clients == SPLIT_BRAIN {
+        assert_eq!(page.matches("<li ").count(), 1, "{page}");
+        assert!(!page.contains("badge good"), "{page}");
+    }
+
+    for view in [&status, &why, &page] {
+        assert_eq!(view.matches(opening.cause).count(), 1, "{view}");
+        for problem in cache.health(&[]).problems {
+            assert!(view.contains(&problem.code), "{}:\n{view}", problem.code);
+        }
+    }
+    mask_times(&format!("$ vrrpd status\n{status}\n$ vrrpd why\n{why}"))
+}
+
+/// Replaces the digits of dates and their times, which depend on the clock and the time zone, with zeros.
+fn mask_times(text: &str) -> String {
+    let zeroed = text.replace(|character: char| character.is_ascii_digit(), "0");
+    let mut masked = text.to_owned();
+    for pattern in ["0000-00-00 00:00:00.000", "0000-00-00 00:00:00"] {
+        for (start, _) in zeroed.match_indices(pattern) {
+            masked.replace_range(start..start + pattern.len(), pattern);
+        }
+    }
+    masked
+}
+
+#[test]
+fn different_password() {
+    let opening = Opening { clients: SPLIT_BRAIN, cause: "password", action: "`auth_pass`" };
+    insta::assert_snapshot!(views(&differing("first", "second"), LB1, &opening));
+}
+
+#[test]
+fn different_interval() {
+    let opening =
+        Opening { clients: SPLIT_BRAIN, cause: "different advert interval", action: "same `advert_int`" };
+    insta::assert_snapshot!(views(&differing("advert_int 1", "advert_int 2"), LB1, &opening));
+}
+
+#[test]
+fn different_vrid() {
+    let opening = Opening { clients: SPLIT_BRAIN, cause: "with VRID 52", action: "same `virtual_router_id`" };
+    insta::assert_snapshot!(views(&differing("id 51", "id 52"), LB1, &opening));
+}
+
+#[test]
+fn different_vips() {
+    let opening = Opening {
+        clients: "is on no node",
+        cause: "different list of VIPs",
+        action: "same `virtual_ipaddress`",
+    };
+    insta::assert_snapshot!(views(&differing(".100/24", ".101/24"), LB2, &opening));
+}
+
+#[test]
+fn firewall_drops_adverts() {
+    let mut pair = start(WEB, WEB);
+    pair.lan.network.firewalls.push(LB2);
+    pair.lan.run_for(FAILURE_DURATION);
+    let opening = Opening { clients: SPLIT_BRAIN, cause: "are dropped by this host", action: "Allow VRRP" };
+    insta::assert_snapshot!(views(&pair, LB2, &opening));
+}
+
+#[test]
+fn interface_down() {
+    let mut pair = start(WEB, WEB);
+    pair.lan.set_link(LB1, &IfName::new("eth0").unwrap(), false).unwrap();
+    pair.lan.run_for(FAILURE_DURATION);
+    let opening =
+        Opening { clients: "has an unknown master", cause: "Interface eth0 is down", action: "`ip link`" };
+    insta::assert_snapshot!(views(&pair, LB1, &opening));
+}
+
+#[test]
+fn check_fails_on_one_node() {
+    let opening = Opening { clients: "is served by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    insta::assert_snapshot!(views(&failing_check(0, &[LB1]), LB1, &opening));
+}
+
+#[test]
+fn check_fails_on_all_nodes() {
+    let opening = Opening { clients: "is on no node", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    insta::assert_snapshot!(views(&failing_check(0, &[LB1, LB2]), LB1, &opening));
+}
+
+#[test]
+fn weighted_check_fails_on_the_master() {
+    let opening = Opening { clients: "is served by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    insta::assert_snapshot!(views(&failing_check(-60, &[LB1]), LB1, &opening));
+}
+
+#[test]
+fn weighted_check_fails_without_a_failover() {
+    let opening =
+        Opening { clients: "is held by a failing node", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    insta::assert_snapshot!(views(&failing_check(-10, &[LB1]), LB1, &opening));
+}
+
+/// Without `nodes`, a master cannot notice that its backup has stopped.
+#[test]
+fn peer_stopped() {
+    let mut pair = start(WEB, WEB);
+    pair.lan.stop(LB2).unwrap();
+    pair.lan.run_for(FAILURE_DURATION);
+    let opening =
+        Opening { clients: "is served by lb1", cause: "(connection refused)", action: "start vrrpd" };
+    let mut cache = pair.cache_with_nodes(LB1);
+    insta::assert_snapshot!(checked_views(&pair, &cache, &opening));
+
+    // The views must also help before the alert is raised.
+    cache.set_problems(Vec::new());
+    checked_views(&pair, &cache, &opening);
+}
+
+#[test]
+fn nodes_shows_a_split_brain_between_two_vrids_once_with_one_remedy() {
+    let pair = differing("id 51", "id 52");
+    let cache = pair.cache_with_nodes(LB1);
+    for (problems, action) in
+        [(cache.health(&[]).problems, "Use the same"), (Vec::new(), "Run `vrrpd doctor`")]
+    {
+        let text = text::nodes(&cache.cluster().unwrap(), &problems, pair.now, Style::PLAIN);
+        for part in [SPLIT_BRAIN, "Action:", action] {
+            assert_eq!(text.matches(part).count(), 1, "{part}:\n{text}");
+        }
+    }
+}
+
+#[test]
+fn instances_with_the_same_cause_share_one_paragraph() {
+    let db = WEB.replace("web", "db").replace("id 51", "id 52").replace(".100/24", ".101/24");
+    let both = format!("{WEB}{db}");
+    let pair = start(&both, &both.replace("first", "second"));
+    let text = status(&pair, &pair.cache(LB1));
+    for part in ["1 problem", "Action:", "Effect:", "Affects: db, web"] {
+        assert_eq!(text.matches(part).count(), 1, "{part}:\n{text}");
+    }
+}
+
+#[test]
+fn an_unrelated_failure_does_not_replace_the_remedy_for_a_split_brain() {
+    let mut pair = failing_check(-10, &[LB1]);
+    pair.lan.network.firewalls.push(LB2);
+    pair.lan.run_for(FAILURE_DURATION);
+    let text = status(&pair, &pair.cache(LB1));
+    for part in ["2 problems", "Run `vrrpd doctor`", REPAIR_SERVICE] {
+        assert_eq!(text.matches(part).count(), 1, "{part}:\n{text}");
+    }
+}
