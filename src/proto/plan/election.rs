@@ -6,7 +6,7 @@ use vrrpd_model::config::{Preemption, VrrpInstance};
 
 use super::edit::Edit;
 use super::facts::{Facts, Peers};
-use super::report::{ImpactKind, Plan, Rejection, RejectionCode};
+use super::report::{ImpactKind, Plan, PlanRejection, RejectionCode};
 use super::tracks::Estimate;
 use crate::health::Failure;
 use crate::vrrp::State;
@@ -112,7 +112,7 @@ impl Member<'_> {
             let message = format!(
                 "{warning}. Make it work on a backup first, or run `vrrpd reload --force` to apply it anyway"
             );
-            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Outage, message });
+            plan.rejection.get_or_insert(PlanRejection { code: RejectionCode::Outage, message });
         }
         plan.add_impact(ImpactKind::Interruption, self.name(), warning);
     }
@@ -137,7 +137,7 @@ impl Member<'_> {
                  to apply it anyway",
                 obstacles.join(" and ")
             );
-            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Outage, message });
+            plan.rejection.get_or_insert(PlanRejection { code: RejectionCode::Outage, message });
         }
     }
 

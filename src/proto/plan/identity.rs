@@ -13,7 +13,7 @@ use super::edit::Edit;
 use super::facts::Facts;
 use super::keywords;
 use super::pair::Pair;
-use super::report::{Rejection, RejectionCode};
+use super::report::{PlanRejection, RejectionCode};
 use super::risks::has_strict_lease;
 
 /// A running instance that must be in maintenance.
@@ -92,10 +92,10 @@ fn running_takeover<'a>(edit: &Edit<'a>, name: &str) -> Option<&'a VrrpTakeover>
 }
 
 /// Returns the rejection, unless all `affected` instances are in maintenance and their services have stopped.
-pub(super) fn rejection<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<Rejection> {
+pub(super) fn rejection<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<PlanRejection> {
     let message =
         missing_maintenance(edit, affected, facts).or_else(|| running_service(edit, affected, facts))?;
-    Some(Rejection { code: RejectionCode::NeedsMaintenance, message })
+    Some(PlanRejection { code: RejectionCode::NeedsMaintenance, message })
 }
 
 /// Returns an error message if some `affected` instances are not in maintenance.

@@ -21,4 +21,4 @@ mod tracks;
 
 pub use facts::{Backup, ClusterFacts, Facts, Peers, ProbeResults};
 pub use planner::{changed_probes, plan};
-pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, Rejection, RejectionCode};
+pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, PlanRejection, RejectionCode};

@@ -13,7 +13,7 @@ pub struct Plan {
     pub procedure: Vec<String>,
     /// The changed keywords that take effect only at the next restart.
     pub needs_restart: Vec<&'static str>,
-    pub rejection: Option<Rejection>,
+    pub rejection: Option<PlanRejection>,
 }
 
 /// An object that is added, removed or changed.
@@ -64,7 +64,7 @@ pub enum ImpactKind {
 /// Why a reload is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
 #[error("{message}")]
-pub struct Rejection {
+pub struct PlanRejection {
     pub code: RejectionCode,
     pub message: String,
 }
@@ -85,7 +85,7 @@ pub enum RejectionCode {
 impl Plan {
     /// Creates the plan for a configuration that is rejected before it can be compared with the running one.
     pub fn rejected(code: RejectionCode, message: String) -> Self {
-        Self { rejection: Some(Rejection { code, message }), ..Self::default() }
+        Self { rejection: Some(PlanRejection { code, message }), ..Self::default() }
     }
 
     pub(super) fn add_impact(&mut self, kind: ImpactKind, name: &str, message: String) {

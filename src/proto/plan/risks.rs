@@ -6,7 +6,7 @@ use vrrpd_model::config::{Preemption, StoreLoss, Transport, VrrpInstance, VrrpTa
 use super::edit::Edit;
 use super::facts::Facts;
 use super::pair::Pair;
-use super::report::{ImpactKind, Plan, Rejection, RejectionCode};
+use super::report::{ImpactKind, Plan, PlanRejection, RejectionCode};
 use crate::vrrp::State;
 
 pub(super) fn add(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
@@ -52,7 +52,7 @@ impl Risks<'_> {
         if let Some(alternative) = alternative.filter(|_| !self.is_forced) {
             let message =
                 format!("{warning}. {alternative}, or run `vrrpd reload --force` to apply it anyway");
-            self.plan.rejection.get_or_insert(Rejection { code: RejectionCode::NeedsForce, message });
+            self.plan.rejection.get_or_insert(PlanRejection { code: RejectionCode::NeedsForce, message });
         }
         self.plan.add_impact(kind, self.name, warning);
     }

@@ -1,7 +1,7 @@
 //! The `vrrpd reload` commands that wait for the result of a reload, and how each request treats new errors.
 
 use vrrpd_control::Outcome;
-use vrrpd_proto::plan::{Plan, Rejection, RejectionCode};
+use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
 
 /// What a reload does with a configuration that has errors which the running one does not have. If one reload serves
 /// several requests, the greatest value applies.
@@ -69,7 +69,7 @@ impl Clients {
         let mut plan = std::mem::take(&mut self.plan);
         let messages = std::mem::take(&mut self.messages) + &plan.summary();
         if let Some(message) = rejection.map(str::to_owned) {
-            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Configuration, message });
+            plan.rejection.get_or_insert(PlanRejection { code: RejectionCode::Configuration, message });
         }
         let outcome = |policy| {
             let (done, result) = match (rejection, policy) {

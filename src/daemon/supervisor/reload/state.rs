@@ -205,7 +205,7 @@ impl Reload {
         &mut self,
         (review, config): (Review, LoadedConfig),
         running: &Running<'_>,
-    ) -> Result<(), plan::Rejection> {
+    ) -> Result<(), plan::PlanRejection> {
         let plan = review.into_plan(running, self.policy == OnNewErrors::Apply);
         let result = plan.rejection.clone().map_or(Ok(()), Err);
         if result.is_ok() {

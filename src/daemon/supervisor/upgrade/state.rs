@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use tokio::task::{JoinError, JoinHandle};
 use tracing::error;
 use vrrpd_control::Outcome;
-use vrrpd_proto::plan::{Plan, Rejection, RejectionCode};
+use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
 
 use super::handover::{Handover, VERSION};
 use super::inherited::InheritedState;
@@ -69,12 +69,12 @@ pub(crate) enum UpgradeError {
     #[error(transparent)]
     PreflightTask(#[from] JoinError),
     #[error("the configuration has been edited, and {0}")]
-    Edited(Rejection),
+    Edited(PlanRejection),
     #[error(
         "the running version cannot check the configuration for dangerous edits: {0}. Undo any edit, upgrade, and then \
          apply it with `vrrpd reload`"
     )]
-    Unchecked(Rejection),
+    Unchecked(PlanRejection),
     #[error(
         "etcd works only with the previous content of a password or TLS file, so an upgrade would lose the lease. \
          Complete the change in etcd or restore the file, and then run `vrrpd upgrade` again"
