@@ -28,7 +28,7 @@ use super::health::Collector;
 use super::history::HistoryStore;
 use super::node_alerts::NodeAlerts;
 use super::recovery::Recovery;
-use super::reload::{OnNewErrors, Previews, Recipient, Reload, ReloadEvent, Running};
+use super::reload::{Previews, Recipient, Reload, ReloadEvent, ReloadPolicy, Running};
 use super::service_status::ServiceStatus;
 use super::upgrade::{
     Handover, IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
@@ -234,7 +234,7 @@ impl<'a> Supervisor<'a> {
                 },
                 signal = self.signals.next() => match signal {
                     Signalled::Terminate | Signalled::Interrupt => break,
-                    Signalled::Hangup => self.request_reload(OnNewErrors::Apply),
+                    Signalled::Hangup => self.request_reload(ReloadPolicy::Force),
                     Signalled::Dump(dump) => self.dump(dump),
                 },
                 event = self.reload.next(&mut self.fifos) => self.advance_reload(event),
@@ -321,7 +321,7 @@ impl<'a> Supervisor<'a> {
                 self.revert_reload();
                 self.reject_reload(Some(reason));
             }
-            Some(FromVrrp::ReloadRequested) => self.request_reload(OnNewErrors::Apply),
+            Some(FromVrrp::ReloadRequested) => self.request_reload(ReloadPolicy::Force),
             Some(FromVrrp::AdminStates(states)) => self.commands.admin_state().set_instances(states),
             Some(FromVrrp::Unmanaged(services)) => self.commands.admin_state().set_unmanaged(services),
             Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
@@ -368,7 +368,7 @@ impl<'a> Supervisor<'a> {
             Request::Preview { id, force } => self.previews.request(Recipient::Command { id, force }),
             Request::Reload { id, by, force } => {
                 info!("Reload requested by {by}");
-                let policy = OnNewErrors::of(force);
+                let policy = ReloadPolicy::of(force);
                 self.reload.add_client(id, policy);
                 self.request_reload(policy);
             }
@@ -407,7 +407,7 @@ impl<'a> Supervisor<'a> {
                 BusCommand::Announce(name) => announced.push(name),
                 BusCommand::Reload => {
                     info!("Reload requested over D-Bus");
-                    self.request_reload(OnNewErrors::Apply);
+                    self.request_reload(ReloadPolicy::Force);
                 }
             }
         }
@@ -577,7 +577,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Starts a reload, or queues it if none can start now.
-    fn request_reload(&mut self, policy: OnNewErrors) {
+    fn request_reload(&mut self, policy: ReloadPolicy) {
         if self.can_start_reload() { self.start_reload(policy) } else { self.reload.enqueue(policy) }
     }
 
@@ -587,7 +587,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    fn start_reload(&mut self, policy: OnNewErrors) {
+    fn start_reload(&mut self, policy: ReloadPolicy) {
         info!("Reloading ...");
         systemd::reloading();
         // Even a reload that is then rejected recreates the sockets whose files have been removed.
@@ -729,7 +729,7 @@ impl<'a> Supervisor<'a> {
             Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
             Some(Step::Preview) => self.previews.request(Recipient::Upgrade),
             // The preflight check has accepted the configuration.
-            Some(Step::Reload) => self.start_reload(OnNewErrors::Apply),
+            Some(Step::Reload) => self.start_reload(ReloadPolicy::Force),
             Some(Step::Execute(binary)) => {
                 let source = self.switch_to(&binary).await;
                 return Err(UpgradeError::Execute { version: binary.version, source });

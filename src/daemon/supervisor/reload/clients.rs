@@ -6,22 +6,22 @@ use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
 /// What a reload does with a configuration that has errors which the running one does not have. If one reload serves
 /// several requests, the greatest value applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum OnNewErrors {
+pub(crate) enum ReloadPolicy {
     /// Keep the running configuration, as `vrrpd reload` does.
-    Reject,
+    RejectErrors,
     /// Ignore the invalid lines, as keepalived does. This applies to `--force`, and to requests that get no reply.
-    Apply,
+    Force,
 }
 
-impl OnNewErrors {
+impl ReloadPolicy {
     /// Returns the policy of `vrrpd reload`, with or without `--force`.
     pub(crate) fn of(force: bool) -> Self {
-        if force { Self::Apply } else { Self::Reject }
+        if force { Self::Force } else { Self::RejectErrors }
     }
 }
 
 /// A command's ID, and what the command has requested.
-type Client = (u32, OnNewErrors);
+type Client = (u32, ReloadPolicy);
 
 /// The `vrrpd reload` commands that have not been answered yet.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ pub(super) struct Clients {
 
 impl Clients {
     /// Adds a command. With `is_covered` it waits for the reload in progress, and otherwise for the next one.
-    pub(super) fn add(&mut self, id: u32, policy: OnNewErrors, is_covered: bool) {
+    pub(super) fn add(&mut self, id: u32, policy: ReloadPolicy, is_covered: bool) {
         if is_covered { &mut self.current } else { &mut self.next }.push((id, policy));
     }
 
@@ -75,8 +75,8 @@ impl Clients {
             let (done, result) = match (rejection, policy) {
                 (Some(rejection), _) => (false, rejection),
                 _ if !self.has_new_errors => (true, "Configuration reloaded"),
-                (None, OnNewErrors::Apply) => (true, "Configuration reloaded despite new errors"),
-                (None, OnNewErrors::Reject) => (
+                (None, ReloadPolicy::Force) => (true, "Configuration reloaded despite new errors"),
+                (None, ReloadPolicy::RejectErrors) => (
                     false,
                     "The configuration has new errors, but a simultaneous SIGHUP or forced reload has applied it. \
                      Correct the errors and reload again",
@@ -95,10 +95,10 @@ mod tests {
     #[test]
     fn a_command_fails_if_another_request_has_applied_the_new_errors() {
         let mut clients = Clients::default();
-        clients.add(1, OnNewErrors::Reject, false);
+        clients.add(1, ReloadPolicy::RejectErrors, false);
         clients.start();
-        clients.add(2, OnNewErrors::Apply, true);
-        clients.add(3, OnNewErrors::Reject, false);
+        clients.add(2, ReloadPolicy::Force, true);
+        clients.add(3, ReloadPolicy::RejectErrors, false);
         clients.set_messages("an error\n".to_owned(), true);
         assert!(matches!(
             clients.finish(None)[..],

@@ -7,7 +7,7 @@ use std::future::pending;
 use vrrpd_control::Outcome;
 use vrrpd_proto::plan::Plan;
 
-use super::clients::OnNewErrors;
+use super::clients::ReloadPolicy;
 use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};
 use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
@@ -72,8 +72,8 @@ impl Previews {
     /// Takes the next step, and returns the plan if the preview is complete.
     pub(crate) fn advance(&mut self, mut running: Running<'_>) -> Option<(Recipient, Plan)> {
         let (policy, is_forced) = match *self.queue.front()? {
-            Recipient::Command { force, .. } => (OnNewErrors::of(force), force),
-            Recipient::Upgrade => (OnNewErrors::Apply, false),
+            Recipient::Command { force, .. } => (ReloadPolicy::of(force), force),
+            Recipient::Upgrade => (ReloadPolicy::Force, false),
         };
         let plan = match std::mem::take(&mut self.stage) {
             Stage::Idle | Stage::Reading(_) => return None,

@@ -12,7 +12,7 @@ use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_proto::plan::{self, ClusterFacts, Facts, Plan, ProbeResults};
 use vrrpd_proto::takeover::services::Condition;
 
-use super::clients::OnNewErrors;
+use super::clients::ReloadPolicy;
 use crate::daemon::ipc::state_records::{Records, name_hash};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::supervisor::children::ControlProcess;
@@ -35,12 +35,12 @@ pub(crate) struct Running<'a> {
 pub(super) fn validate(
     read: ReadResult,
     running: &Running<'_>,
-    policy: OnNewErrors,
+    policy: ReloadPolicy,
 ) -> Result<LoadedConfig, UnusableConfig> {
     let current = running.config;
     let instances = || current.config.vrrp_model().instances;
     let mut config = read.for_reload(&current.global.place, current.servers(), instances)?;
-    if let (Some(errors), OnNewErrors::Reject) = (config.errors.added_to(&current.errors), policy) {
+    if let (Some(errors), ReloadPolicy::RejectErrors) = (config.errors.added_to(&current.errors), policy) {
         return Err(UnusableConfig::NewErrors(errors));
     }
     config.errors.keep_times(&current.errors);

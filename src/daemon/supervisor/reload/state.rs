@@ -14,7 +14,7 @@ use vrrpd_proto::plan;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::FifoFiles;
 
-use super::clients::{Clients, OnNewErrors};
+use super::clients::{Clients, ReloadPolicy};
 use super::known_interfaces::KnownInterfaces;
 use super::marker::ReloadMarker;
 use super::reader::{ReadError, Reading};
@@ -37,10 +37,10 @@ pub(crate) struct Reload {
     /// Number of reloads so far, which numbers the copies in `config_save_dir`.
     count: u32,
     /// How the reload in progress, or the last one, treats new errors.
-    policy: OnNewErrors,
+    policy: ReloadPolicy,
     /// Set if another reload must follow, because one was requested while none could start or too late for the current
     /// one.
-    queued: Option<OnNewErrors>,
+    queued: Option<ReloadPolicy>,
     clients: Clients,
     /// The errors of the configuration that was read last, in one line without secrets.
     error_summary: Option<String>,
@@ -72,7 +72,7 @@ enum Stage {
 /// An event that tells the supervisor to start a reload or to advance the one in progress.
 pub(crate) enum ReloadEvent {
     /// A scheduled reload, or the retry of a failed one, is due.
-    Due(OnNewErrors),
+    Due(ReloadPolicy),
     /// The configuration has been read: call [`Reload::validate`].
     Read(Box<Result<ReadResult, ReadError>>),
     /// The plan can be made: call [`Reload::decide`].
@@ -89,7 +89,7 @@ impl Reload {
             stage: Stage::Idle,
             marker: None,
             count: handover.map_or(0, |handover| handover.reloads + 1),
-            policy: OnNewErrors::Reject,
+            policy: ReloadPolicy::RejectErrors,
             queued: None,
             clients: Clients::default(),
             error_summary: None,
@@ -118,12 +118,12 @@ impl Reload {
 
     /// Makes the `vrrpd reload` command `id` wait for the first reload that sees the configuration as it is now. The
     /// caller must start or queue that reload.
-    pub(crate) fn add_client(&mut self, id: u32, policy: OnNewErrors) {
+    pub(crate) fn add_client(&mut self, id: u32, policy: ReloadPolicy) {
         self.clients.add(id, policy, self.has_yet_to_read());
     }
 
     /// Starts a reload of a daemon that runs `current`. No reload may be in progress.
-    pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig, policy: OnNewErrors) {
+    pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig, policy: ReloadPolicy) {
         self.policy = policy;
         self.clients.start();
         self.marker = ReloadMarker::create(&current.global);
@@ -134,7 +134,7 @@ impl Reload {
     }
 
     /// Remembers a request for a reload that cannot start now, unless the reload in progress covers it.
-    pub(crate) fn enqueue(&mut self, policy: OnNewErrors) {
+    pub(crate) fn enqueue(&mut self, policy: ReloadPolicy) {
         match &mut self.stage {
             Stage::Reading(Reading::Child(reader)) if !reader.has_begun() => {
                 self.policy = self.policy.max(policy);
@@ -147,7 +147,7 @@ impl Reload {
     }
 
     /// Removes the queued reload, if there is one, and returns how it treats new errors.
-    pub(crate) fn take_queued(&mut self) -> Option<OnNewErrors> {
+    pub(crate) fn take_queued(&mut self) -> Option<ReloadPolicy> {
         self.queued.take()
     }
 
@@ -155,7 +155,7 @@ impl Reload {
     pub(crate) async fn next(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         tokio::select! {
             biased;
-            () = self.schedule.due() => ReloadEvent::Due(OnNewErrors::Apply),
+            () = self.schedule.due() => ReloadEvent::Due(ReloadPolicy::Force),
             () = sleep_until(self.retry_at) => {
                 self.retry_at = None;
                 ReloadEvent::Due(self.policy)
@@ -190,7 +190,7 @@ impl Reload {
         self.error_summary = summary.filter(|_| matches!(config, Err(UnusableConfig::Invalid)));
         let config =
             config.map_err(ReadError::from).inspect_err(|error| self.clients.set_plan(error.to_plan()))?;
-        let review = if self.clients.are_waiting() || self.policy == OnNewErrors::Reject {
+        let review = if self.clients.are_waiting() || self.policy == ReloadPolicy::RejectErrors {
             Review::observing(&mut running, &config)
         } else {
             Review::of_takeovers(running.config, &config)
@@ -206,7 +206,7 @@ impl Reload {
         (review, config): (Review, LoadedConfig),
         running: &Running<'_>,
     ) -> Result<(), plan::PlanRejection> {
-        let plan = review.into_plan(running, self.policy == OnNewErrors::Apply);
+        let plan = review.into_plan(running, self.policy == ReloadPolicy::Force);
         let result = plan.rejection.clone().map_or(Ok(()), Err);
         if result.is_ok() {
             self.stage = Stage::StoppingFifoScripts(Box::new(config));
