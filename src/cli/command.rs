@@ -31,6 +31,9 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         }
         Ok(reply) => Outcome::failure(reply.value.message),
         Err(error @ ClientError::Rejected(400, _)) => match command {
+            ControlCommand::Reload { deny_warnings: true, .. } => {
+                too_old("--deny", "run `vrrpd upgrade` first")
+            }
             ControlCommand::Reload { dry_run: true, .. } => too_old("--dry-run", "run `vrrpd upgrade` first"),
             ControlCommand::Switchover { to: Some(_), .. } => too_old("--to", "run `vrrpd upgrade` first"),
             ControlCommand::Upgrade {} => too_old("vrrpd upgrade", "restart it to run the installed binary"),

@@ -61,6 +61,7 @@ pub(super) fn of(
         ("doctor", "allow" | "explain") => doctor_codes().map(titled).collect(),
         (_, "code" | "explain") => all_codes().map(titled).collect(),
         (_, "allow") => configuration_codes().map(titled).collect(),
+        ("reload", "deny") => to_candidates(["warnings"], "Every warning of the plan"),
         (_, "deny") => configuration_codes().chain([("warnings", "Every warning")]).map(titled).collect(),
         (_, "signum") => to_candidates(SIGNAL_NAMES, ""),
         (_, "list_keywords") => to_candidates(["json"], ""),

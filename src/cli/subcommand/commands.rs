@@ -82,6 +82,9 @@ pub(in crate::cli) enum CommandArgs {
         /// Change nothing, and list what the reload would change, interrupt or reject
         #[arg(long, conflicts_with = "main_pid")]
         dry_run: bool,
+        /// Reject the reload if its plan has warnings, such as a split brain, an interruption or a VIP that may move
+        #[arg(long, value_name = "WHAT", value_parser = ["warnings"], conflicts_with_all = ["force", "main_pid"])]
+        deny: Option<String>,
         /// Apply the configuration despite new errors, failing probes or risky edits, ignoring invalid lines
         /// as SIGHUP does
         #[arg(long)]
@@ -219,7 +222,9 @@ impl CommandArgs {
     /// A usage error that clap cannot detect, because it depends on the value of an argument.
     pub(in crate::cli) fn into_command(self) -> Result<(ControlCommand, bool), Outcome> {
         let (command, json) = match self {
-            Self::Reload { force, dry_run, json, .. } => (ControlCommand::Reload { force, dry_run }, json),
+            Self::Reload { force, dry_run, deny, json, .. } => {
+                (ControlCommand::Reload { force, dry_run, deny_warnings: deny.is_some() }, json)
+            }
             Self::Upgrade { json } => (ControlCommand::Upgrade {}, json),
             Self::Announce { instances: Instances { names, all }, json } => {
                 (ControlCommand::Announce { names, all }, json)

@@ -24,7 +24,12 @@ pub fn examples(name: &str) -> &'static [&'static str] {
         "maintenance" => {
             &["vrrpd maintenance on web --reason upgrade --for 1.5h", "vrrpd maintenance off --all"]
         }
-        "reload" => &["vrrpd reload --dry-run", "vrrpd reload", "vrrpd reload --force"],
+        "reload" => &[
+            "vrrpd reload --dry-run",
+            "vrrpd reload",
+            "vrrpd reload --deny warnings",
+            "vrrpd reload --force",
+        ],
         "upgrade" => &["vrrpd upgrade"],
         "announce" => &["vrrpd announce web", "vrrpd announce --all"],
         "fenced" => &["vrrpd fenced node2"],

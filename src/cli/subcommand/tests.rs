@@ -305,6 +305,9 @@ fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
 fn incomplete_or_contradictory_commands_are_usage_errors() {
     for line in [
         "reload web",
+        "reload --deny errors",
+        "reload --deny warnings --force",
+        "reload --deny warnings --main-pid 7",
         "announce",
         "announce web --all",
         "announce --al",

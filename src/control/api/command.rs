@@ -22,6 +22,9 @@ pub enum ControlCommand {
         /// Only report what the reload would do.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         dry_run: bool,
+        /// Reject the reload if its plan has warnings.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        deny_warnings: bool,
     },
     /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
     Upgrade {},
@@ -140,6 +143,9 @@ impl ControlCommand {
     /// Returns the command if its fields are within their limits and consistent with each other.
     pub fn validate(self) -> Result<Self, InvalidCommand> {
         let (names, all) = match &self {
+            Self::Reload { force: true, deny_warnings: true, .. } => {
+                return Err(InvalidCommand::ForceAndDeny);
+            }
             Self::Reload { .. } | Self::Upgrade {} => return Ok(self),
             Self::Server(command) => return command.validate().map(|()| self),
             Self::Service { action, lasts: Some(_), .. } if *action != ServiceAction::Unmanage => {
@@ -325,6 +331,8 @@ pub enum InvalidCommand {
     TooManyNames(usize),
     #[error("--all cannot be combined with names")]
     NamesAndAll,
+    #[error("--force cannot be combined with --deny")]
+    ForceAndDeny,
     #[error("the weight must be between 0 and {0}")]
     WeightTooHigh(u32),
     #[error("--for applies to `drain` and `weight`, not to `ready`")]
@@ -368,6 +376,7 @@ mod tests {
             ("switchover", r#"{"all":true,"back":true,"force":true}"#),
             ("reload", "{\"file\":\"x\"}"),
             ("reload", "[]"),
+            ("reload", r#"{"force":true,"deny_warnings":true}"#),
             ("service", r#"{"name":"db"}"#),
             ("service", r#"{"name":"db","action":"stop"}"#),
             ("service", r#"{"name":"db","action":"unmanage","for":0}"#),

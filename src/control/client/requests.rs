@@ -113,9 +113,12 @@ pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, Cl
     match post(socket, &path, &body)?.parse() {
         // A daemon that does not know the field applies every reload as if it were forced.
         Err(ClientError::Rejected(400, _))
-            if matches!(command, ControlCommand::Reload { force: true, dry_run: false }) =>
+            if matches!(
+                command,
+                ControlCommand::Reload { force: true, dry_run: false, deny_warnings: false }
+            ) =>
         {
-            send(socket, &ControlCommand::Reload { force: false, dry_run: false })
+            send(socket, &ControlCommand::Reload { force: false, dry_run: false, deny_warnings: false })
         }
         result => result,
     }
@@ -129,12 +132,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_daemon_gets_a_plain_reload_in_place_of_a_forced_one_but_never_of_a_dry_run() {
+    fn an_older_daemon_gets_a_plain_reload_only_in_place_of_a_forced_one() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("socket");
         let listener = UnixListener::bind(&socket).unwrap();
         std::thread::spawn(move || {
-            for mut stream in listener.incoming().map(Result::unwrap).take(4) {
+            for mut stream in listener.incoming().map(Result::unwrap).take(5) {
                 let mut request = Vec::new();
                 BufReader::new(&stream).read_until(b'}', &mut request).unwrap();
                 let (status, body) = if request.ends_with(b"{}") {
@@ -145,10 +148,17 @@ mod tests {
                 write!(stream, "HTTP/1.1 {status} \r\n\r\n{body}").unwrap();
             }
         });
-        for force in [false, true] {
-            let reply = send(&socket, &ControlCommand::Reload { force, dry_run: true });
+        for (force, dry_run, deny_warnings) in
+            [(false, true, false), (true, true, false), (false, false, true)]
+        {
+            let reply = send(&socket, &ControlCommand::Reload { force, dry_run, deny_warnings });
             assert!(matches!(reply, Err(ClientError::Rejected(400, _))), "{reply:?}");
         }
-        assert!(send(&socket, &ControlCommand::Reload { force: true, dry_run: false }).unwrap().value.done);
+        assert!(
+            send(&socket, &ControlCommand::Reload { force: true, dry_run: false, deny_warnings: false })
+                .unwrap()
+                .value
+                .done
+        );
     }
 }

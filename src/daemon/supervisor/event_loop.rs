@@ -28,7 +28,8 @@ use super::health::Collector;
 use super::history::HistoryStore;
 use super::node_alerts::NodeAlerts;
 use super::recovery::Recovery;
-use super::reload::{Previews, Recipient, Reload, ReloadEvent, ReloadPolicy, Running};
+use super::reload::{Previews, Recipient, Reload, ReloadEvent, Running};
+use super::reload_policy::ReloadPolicy;
 use super::service_status::ServiceStatus;
 use super::upgrade::{
     Handover, IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
@@ -365,10 +366,9 @@ impl<'a> Supervisor<'a> {
                 let message = "an upgrade is in progress; run `vrrpd reload` again when it has finished";
                 self.commands.reply(id, Outcome::refused(RefusalReason::Busy, message));
             }
-            Request::Preview { id, force } => self.previews.request(Recipient::Command { id, force }),
-            Request::Reload { id, by, force } => {
+            Request::Preview { id, policy } => self.previews.request(Recipient::Command { id, policy }),
+            Request::Reload { id, by, policy } => {
                 info!("Reload requested by {by}");
-                let policy = ReloadPolicy::of(force);
                 self.reload.add_client(id, policy);
                 self.request_reload(policy);
             }

@@ -12,6 +12,7 @@ mod kernel_model;
 mod node_alerts;
 pub(super) mod recovery;
 pub(super) mod reload;
+mod reload_policy;
 mod service_status;
 pub(super) mod upgrade;
 

@@ -80,12 +80,25 @@ pub enum RejectionCode {
     Outage,
     /// A mistake in the edit would run a service twice or get this node fenced.
     NeedsForce,
+    /// The plan has warnings, and the command has `--deny warnings`.
+    DeniedWarnings,
 }
 
 impl Plan {
     /// Creates the plan for a configuration that is rejected before it can be compared with the running one.
     pub fn rejected(code: RejectionCode, message: String) -> Self {
         Self { rejection: Some(PlanRejection { code, message }), ..Self::default() }
+    }
+
+    /// Rejects a plan that has warnings, unless it is already rejected for another reason.
+    pub fn deny_warnings(&mut self) {
+        if self.rejection.is_some() || self.impacts.is_empty() {
+            return;
+        }
+        let message =
+            "the plan has warnings. Correct the edit, or accept them by reloading without `--deny warnings`";
+        self.rejection =
+            Some(PlanRejection { code: RejectionCode::DeniedWarnings, message: message.to_owned() });
     }
 
     pub(super) fn add_impact(&mut self, kind: ImpactKind, name: &str, message: String) {

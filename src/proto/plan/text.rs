@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use super::report::{Change, ChangeAction, Plan};
+use super::report::{Change, ChangeAction, ImpactKind, Plan};
 
 /// Number of entries of each list that a summary shows.
 const SUMMARY_ENTRIES: usize = 8;
@@ -16,6 +16,21 @@ impl Plan {
     /// Like [`Self::full_text`], with shortened lists.
     pub fn summary(&self) -> String {
         self.text(SUMMARY_ENTRIES)
+    }
+
+    /// Appends the most serious warning to `result`, the last line of a reply, which may be all that an operator reads.
+    pub fn with_consequence(&self, result: &str) -> String {
+        // Failing probes are listed first, but their effect on clients matters more.
+        let outage = self
+            .impacts
+            .iter()
+            .find(|impact| matches!(impact.kind, ImpactKind::SplitBrain | ImpactKind::Interruption));
+        let Some(worst) = outage.or(self.impacts.first()) else { return result.to_owned() };
+
+        match self.impacts.len() {
+            1 => format!("{result}, with a warning: {}", worst.message),
+            count => format!("{result}, with {count} warnings. The most serious: {}", worst.message),
+        }
     }
 
     fn text(&self, limit: usize) -> String {

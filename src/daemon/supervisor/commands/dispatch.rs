@@ -17,6 +17,7 @@ use super::admin_state::{AdminStore, AfterWrite};
 use super::peer_checks::{PeerChecks, Step};
 use super::socket::{CommandId, CommandSocket, Received, Requester};
 use crate::daemon::process::pid_paths::PidPaths;
+use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
 /// The command socket, the commands in progress, and the administrative state.
 pub(crate) struct Commands {
@@ -32,9 +33,9 @@ pub(crate) enum Request {
     /// `vrrpd upgrade`, with the client's connection, on which the new binary replies.
     Upgrade { id: CommandId, by: Requester, connection: Option<OwnedFd> },
     /// `vrrpd reload`, which is answered when the reload has ended.
-    Reload { id: CommandId, by: Requester, force: bool },
+    Reload { id: CommandId, by: Requester, policy: ReloadPolicy },
     /// `vrrpd reload --dry-run`.
-    Preview { id: CommandId, force: bool },
+    Preview { id: CommandId, policy: ReloadPolicy },
     /// A `vrrpd server` command, which the supervisor forwards to the checker process.
     Server { id: CommandId, by: Requester, command: RealServerCommand },
     /// An operator command for the VRRP process.
@@ -115,8 +116,13 @@ impl Commands {
         let is_forced = matches!(command, ControlCommand::Maintenance { force: true, .. });
         let (names, action, info) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
-            ControlCommand::Reload { force, dry_run: true } => return Some(Request::Preview { id, force }),
-            ControlCommand::Reload { force, .. } => return Some(Request::Reload { id, by, force }),
+            ControlCommand::Reload { force, dry_run, deny_warnings } => {
+                let policy = ReloadPolicy::of(force, deny_warnings);
+                if dry_run {
+                    return Some(Request::Preview { id, policy });
+                }
+                return Some(Request::Reload { id, by, policy });
+            }
             ControlCommand::Server(command) => return Some(Request::Server { id, by, command }),
             ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());

@@ -1,24 +1,9 @@
-//! The `vrrpd reload` commands that wait for the result of a reload, and how each request treats new errors.
+//! The `vrrpd reload` commands that wait for the result of a reload.
 
 use vrrpd_control::Outcome;
 use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
 
-/// What a reload does with a configuration that has errors which the running one does not have. If one reload serves
-/// several requests, the greatest value applies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ReloadPolicy {
-    /// Keep the running configuration, as `vrrpd reload` does.
-    RejectErrors,
-    /// Ignore the invalid lines, as keepalived does. This applies to `--force`, and to requests that get no reply.
-    Force,
-}
-
-impl ReloadPolicy {
-    /// Returns the policy of `vrrpd reload`, with or without `--force`.
-    pub(crate) fn of(force: bool) -> Self {
-        if force { Self::Force } else { Self::RejectErrors }
-    }
-}
+use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
 /// A command's ID, and what the command has requested.
 type Client = (u32, ReloadPolicy);
@@ -71,26 +56,72 @@ impl Clients {
         if let Some(message) = rejection.map(str::to_owned) {
             plan.rejection.get_or_insert(PlanRejection { code: RejectionCode::Configuration, message });
         }
-        let outcome = |policy| {
-            let (done, result) = match (rejection, policy) {
-                (Some(rejection), _) => (false, rejection),
-                _ if !self.has_new_errors => (true, "Configuration reloaded"),
-                (None, ReloadPolicy::Force) => (true, "Configuration reloaded despite new errors"),
-                (None, ReloadPolicy::RejectErrors) => (
-                    false,
-                    "The configuration has new errors, but a simultaneous SIGHUP or forced reload has applied it. \
-                     Correct the errors and reload again",
-                ),
+
+        let mut replies = Vec::new();
+        for (id, policy) in std::mem::take(&mut self.current) {
+            let failure = rejection.or_else(|| self.overruled_message(policy, &plan));
+            let last_line = match failure {
+                Some(failure) => failure.to_owned(),
+                None => self.success_message(&plan),
             };
-            Outcome::Planned { done, message: format!("{messages}{result}"), plan: Box::new(plan.clone()) }
-        };
-        self.current.drain(..).map(|(id, policy)| (id, outcome(policy))).collect()
+            let message = format!("{messages}{last_line}");
+            replies.push((
+                id,
+                Outcome::Planned { done: failure.is_none(), message, plan: Box::new(plan.clone()) },
+            ));
+        }
+        replies
+    }
+
+    /// Returns the message for a command whose `policy` would have rejected the reload that another request has applied.
+    fn overruled_message(&self, policy: ReloadPolicy, plan: &Plan) -> Option<&'static str> {
+        if self.has_new_errors && policy != ReloadPolicy::Force {
+            return Some(
+                "The configuration has new errors, but a simultaneous SIGHUP or forced reload has applied it. \
+                 Correct the errors and reload again",
+            );
+        }
+        if policy == ReloadPolicy::RejectWarnings && !plan.impacts.is_empty() {
+            return Some(
+                "The plan has warnings, but a simultaneous SIGHUP or reload has applied it. Check `vrrpd status`",
+            );
+        }
+        None
+    }
+
+    fn success_message(&self, plan: &Plan) -> String {
+        let errors = if self.has_new_errors { " despite new errors" } else { "" };
+        plan.with_consequence(&format!("Configuration reloaded{errors}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_proto::plan::{Impact, ImpactKind};
+
     use super::*;
+
+    #[test]
+    fn an_applied_warning_ends_the_reply_and_fails_a_command_that_denies_warnings() {
+        let impact =
+            |kind, message: &str| Impact { kind, name: "web".to_owned(), message: message.to_owned() };
+        let impacts = vec![
+            impact(ImpactKind::ProbeFails, "check fails"),
+            impact(ImpactKind::SplitBrain, "split brain"),
+        ];
+        let mut clients = Clients::default();
+        clients.add(1, ReloadPolicy::RejectErrors, true);
+        clients.add(2, ReloadPolicy::RejectWarnings, true);
+        clients.set_plan(Plan { impacts, ..Plan::default() });
+
+        let replies = clients.finish(None);
+        let Outcome::Planned { done: true, message, .. } = &replies[0].1 else { panic!("{replies:?}") };
+        assert_eq!(
+            message.lines().last(),
+            Some("Configuration reloaded, with 2 warnings. The most serious: split brain")
+        );
+        assert!(matches!(replies[1], (2, Outcome::Planned { done: false, .. })));
+    }
 
     #[test]
     fn a_command_fails_if_another_request_has_applied_the_new_errors() {

@@ -9,7 +9,6 @@ mod review;
 mod schedule;
 mod state;
 
-pub(super) use clients::ReloadPolicy;
 pub(super) use preview::{Previews, Recipient};
 pub(crate) use reader::Reader;
 pub(super) use review::Running;

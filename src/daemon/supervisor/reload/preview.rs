@@ -7,9 +7,9 @@ use std::future::pending;
 use vrrpd_control::Outcome;
 use vrrpd_proto::plan::Plan;
 
-use super::clients::ReloadPolicy;
 use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};
+use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
 
 /// The command or upgrade that has requested a preview.
@@ -17,7 +17,7 @@ use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
 pub(crate) enum Recipient {
     Command {
         id: u32,
-        force: bool,
+        policy: ReloadPolicy,
     },
     /// The new binary judges the errors, because it may know more keywords.
     Upgrade,
@@ -71,15 +71,15 @@ impl Previews {
 
     /// Takes the next step, and returns the plan if the preview is complete.
     pub(crate) fn advance(&mut self, mut running: Running<'_>) -> Option<(Recipient, Plan)> {
-        let (policy, is_forced) = match *self.queue.front()? {
-            Recipient::Command { force, .. } => (ReloadPolicy::of(force), force),
-            Recipient::Upgrade => (ReloadPolicy::Force, false),
+        let (error_policy, plan_policy) = match *self.queue.front()? {
+            Recipient::Command { policy, .. } => (policy, policy),
+            Recipient::Upgrade => (ReloadPolicy::Force, ReloadPolicy::RejectErrors),
         };
         let plan = match std::mem::take(&mut self.stage) {
             Stage::Idle | Stage::Reading(_) => return None,
             Stage::Read(result) => {
                 let result = result.inspect(|read| self.messages = read.reply_text());
-                match result.and_then(|read| Ok(review::validate(read, &running, policy)?)) {
+                match result.and_then(|read| Ok(review::validate(read, &running, error_policy)?)) {
                     Ok(config) => {
                         self.stage = Stage::Reviewing(Box::new(Review::observing(&mut running, &config)));
                         return None;
@@ -87,7 +87,7 @@ impl Previews {
                     Err(error) => error.to_plan(),
                 }
             }
-            Stage::Reviewing(review) => review.into_plan(&running, is_forced),
+            Stage::Reviewing(review) => review.into_plan(&running, plan_policy),
         };
         Some((self.queue.pop_front()?, plan))
     }
@@ -99,7 +99,7 @@ impl Previews {
             None if plan.changes.is_empty() => {
                 "No changes: the running configuration has the same settings".to_owned()
             }
-            None => "Nothing was changed. The reload would be applied".to_owned(),
+            None => plan.with_consequence("Nothing was changed. The reload would be applied"),
         };
         let message = std::mem::take(&mut self.messages) + &plan.full_text() + &verdict;
         Outcome::Planned { done: plan.rejection.is_none(), message, plan: Box::new(plan) }

@@ -12,12 +12,12 @@ use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_proto::plan::{self, ClusterFacts, Facts, Plan, ProbeResults};
 use vrrpd_proto::takeover::services::Condition;
 
-use super::clients::ReloadPolicy;
 use crate::daemon::ipc::state_records::{Records, name_hash};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::supervisor::children::ControlProcess;
 use crate::daemon::supervisor::commands::AdminStore;
 use crate::daemon::supervisor::recovery::Recovery;
+use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 use crate::daemon::supervisor::upgrade::IgnoredChecks;
 use crate::daemon::workers::checker::{ProcessSettings, try_probes};
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, UnusableConfig};
@@ -40,7 +40,9 @@ pub(super) fn validate(
     let current = running.config;
     let instances = || current.config.vrrp_model().instances;
     let mut config = read.for_reload(&current.global.place, current.servers(), instances)?;
-    if let (Some(errors), ReloadPolicy::RejectErrors) = (config.errors.added_to(&current.errors), policy) {
+    if policy != ReloadPolicy::Force
+        && let Some(errors) = config.errors.added_to(&current.errors)
+    {
         return Err(UnusableConfig::NewErrors(errors));
     }
     config.errors.keep_times(&current.errors);
@@ -98,12 +100,13 @@ impl Review {
     }
 
     /// Makes the plan for the node's current state.
-    pub(super) fn into_plan(self, running: &Running<'_>, is_forced: bool) -> Plan {
+    pub(super) fn into_plan(self, running: &Running<'_>, policy: ReloadPolicy) -> Plan {
         let Self { old, new, observations } = self;
         let records =
             if old.instances.is_empty() { Records::default() } else { running.recovery.states().records() };
         let (probes, cluster) = std::pin::pin!(observations).take_output().unwrap_or_default();
         let node_maintenance = running.admin.node_maintenance();
+        let is_forced = policy == ReloadPolicy::Force;
         let mut facts = Facts { node_maintenance, probes, cluster, is_forced, ..Facts::default() };
         let maintenance: HashSet<_> = running.admin.maintenance_keys().collect();
         for instance in &old.instances {
@@ -113,7 +116,12 @@ impl Review {
         }
         let active = old.takeovers.iter().filter(|takeover| may_run_services(takeover, &records));
         facts.active_takeovers = active.map(|takeover| takeover.name.clone()).collect();
-        plan::plan(&old, &new, &facts)
+
+        let mut plan = plan::plan(&old, &new, &facts);
+        if policy == ReloadPolicy::RejectWarnings {
+            plan.deny_warnings();
+        }
+        plan
     }
 }
 

@@ -14,7 +14,7 @@ use vrrpd_proto::plan;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::FifoFiles;
 
-use super::clients::{Clients, ReloadPolicy};
+use super::clients::Clients;
 use super::known_interfaces::KnownInterfaces;
 use super::marker::ReloadMarker;
 use super::reader::{ReadError, Reading};
@@ -23,6 +23,7 @@ use super::schedule::ScheduledReload;
 use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 use crate::daemon::supervisor::upgrade::Handover;
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, UnusableConfig};
 
@@ -36,7 +37,7 @@ pub(crate) struct Reload {
     marker: Option<ReloadMarker>,
     /// Number of reloads so far, which numbers the copies in `config_save_dir`.
     count: u32,
-    /// How the reload in progress, or the last one, treats new errors.
+    /// The policy of the reload in progress, or of the last one.
     policy: ReloadPolicy,
     /// Set if another reload must follow, because one was requested while none could start or too late for the current
     /// one.
@@ -146,7 +147,7 @@ impl Reload {
         self.queued = self.queued.max(Some(policy));
     }
 
-    /// Removes the queued reload, if there is one, and returns how it treats new errors.
+    /// Removes the queued reload, if there is one, and returns its policy.
     pub(crate) fn take_queued(&mut self) -> Option<ReloadPolicy> {
         self.queued.take()
     }
@@ -190,7 +191,7 @@ impl Reload {
         self.error_summary = summary.filter(|_| matches!(config, Err(UnusableConfig::Invalid)));
         let config =
             config.map_err(ReadError::from).inspect_err(|error| self.clients.set_plan(error.to_plan()))?;
-        let review = if self.clients.are_waiting() || self.policy == ReloadPolicy::RejectErrors {
+        let review = if self.clients.are_waiting() || self.policy != ReloadPolicy::Force {
             Review::observing(&mut running, &config)
         } else {
             Review::of_takeovers(running.config, &config)
@@ -206,7 +207,7 @@ impl Reload {
         (review, config): (Review, LoadedConfig),
         running: &Running<'_>,
     ) -> Result<(), plan::PlanRejection> {
-        let plan = review.into_plan(running, self.policy == ReloadPolicy::Force);
+        let plan = review.into_plan(running, self.policy);
         let result = plan.rejection.clone().map_or(Ok(()), Err);
         if result.is_ok() {
             self.stage = Stage::StoppingFifoScripts(Box::new(config));

@@ -62,8 +62,12 @@ fn a_preview_changes_nothing_and_has_the_plan_of_the_reload() {
     let preview = plan("reload --dry-run --json");
     assert!(node.has_address(VIP) && fs::read_dir(directory.path()).unwrap().count() == 0);
     expect(&node, "status --json", 0, "\"reload\":null");
+    expect(&node, "reload --dry-run --deny warnings", 1, "would be rejected: the plan has warnings");
+    expect(&node, "reload --deny warnings --json", 1, "denied_warnings");
+    assert!(node.has_address(VIP));
     assert!(preview.is_object() && preview == plan("reload --json"), "{preview}");
     expect(&node, "reload --dry-run", 0, "No changes");
+    expect(&node, "reload --deny warnings", 0, "Configuration reloaded");
 }
 
 #[test]
