@@ -380,7 +380,10 @@ pub enum ProblemKind {
         place: Option<String>,
     },
     /// Scripts run without `enable_script_security`.
-    #[error("scripts are configured without `enable_script_security`; add it to `global_defs`")]
+    #[error(
+        "scripts are configured without `enable_script_security`; add both `script_user USER` and \
+         `enable_script_security` at the top of `global_defs`"
+    )]
     NoScriptSecurity,
     /// A file that contains a secret is readable by users other than its owner.
     #[error("the secret file `{path}` is accessible to other users; run `chmod 600` on it")]
