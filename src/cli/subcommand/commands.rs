@@ -13,8 +13,9 @@ use crate::cli::{Outcome, duration};
 pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
-    /// With preemption or fast_handover, and no services, the VIPs move without interruption. They stay on the other node until it stops
-    /// advertising, resigns or lowers its priority, the time given with --for has passed, or this host reboots.
+    /// With preemption or fast_handover, and no services, the other node takes over before this one releases the VIPs.
+    /// Established TCP connections to this node do not move with them, and may hang. The VIPs stay on the other node until it
+    /// stops advertising, resigns or lowers its priority, the time given with --for has passed, or this host reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop here or to start there.

@@ -349,9 +349,12 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
 fn handover_text(peer: &str, master: CurrentMaster, gap: Duration) -> String {
     let priority = master.map_or_else(String::new, |(_, priority)| format!(" with priority {priority}"));
     if gap.is_zero() {
-        format!("{peer} is MASTER{priority}; the VIP moved without interruption")
+        format!("{peer} is MASTER{priority}; it took over before this node released the VIP")
     } else {
-        format!("{peer} is MASTER{priority}; the interruption lasted {:.3} s", gap.as_secs_f64())
+        format!(
+            "{peer} is MASTER{priority}; it took over {:.3} s after this node released the VIP",
+            gap.as_secs_f64()
+        )
     }
 }
 

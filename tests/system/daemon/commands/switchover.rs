@@ -46,7 +46,7 @@ fn there_and_back(protocol: Protocol) {
     let lost = count_lost_pings(&pair.lab, protocol, || {
         let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(0), "{output}");
-        assert!(output.contains("the VIP moved without interruption"), "{output}");
+        assert!(output.contains("before this node released the VIP"), "{output}");
         pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || {
             pair.backup.has_address(vip) && !pair.master.has_address(vip)
         });
@@ -91,7 +91,7 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
         let lost = count_lost_pings(&pair.lab, protocol, || {
             let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
             assert_eq!(status, Some(0), "{output}");
-            assert!(output.contains("the interruption lasted 0."), "{output}");
+            assert!(output.contains("it took over 0."), "{output}");
             pair.lab.wait(LIMIT, "node 2 holds the VIP", || {
                 pair.backup.has_address(vip) && !pair.master.has_address(vip)
             });

@@ -115,7 +115,7 @@ fn connections_are_reset_and_the_switch_learns_the_successors_port() {
 
     let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
     assert_eq!(status, Some(0), "{output}");
-    assert!(output.contains("without interruption"), "{output}");
+    assert!(output.contains("before this node released the VIP"), "{output}");
     assert_eq!(client.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
 
     // The reset has moved the virtual MAC address back, and the next advert is a second away.
