@@ -1,5 +1,6 @@
 //! The stable codes of `vrrpd doctor`, each with its severity and explanation.
 
+use super::definition::Definition;
 use super::difference::Difference;
 
 /// How serious a finding is.
@@ -36,14 +37,6 @@ pub enum Code {
     NotServed,
     SysctlUnset,
     Migration(Difference),
-}
-
-/// The fixed texts of a [`Code`].
-pub(super) struct Definition {
-    pub(super) name: &'static str,
-    pub(super) title: &'static str,
-    pub(super) explanation: &'static str,
-    pub(super) remedy: &'static str,
 }
 
 impl Code {

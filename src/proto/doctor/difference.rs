@@ -1,6 +1,6 @@
 //! The codes for the differences from keepalived that `vrrpd doctor` recognizes in a node's files.
 
-use super::code::Definition;
+use super::definition::Definition;
 
 /// A difference that can affect a migration; see `docs/guides/migration-differences.md`. The most important come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,14 +8,13 @@ use vrrpd_model::config::FirewallTable;
 use vrrpd_model::text::visible_within;
 use vrrpd_model::units::{Family, IfName};
 
-use super::observation::{Chain, Check, Hook, LegacyChain, Observation, TableFamily};
+use super::observation::{Chain, Check, FIREWALLD_TABLE, Hook, LegacyChain, Observation, TableFamily};
 use super::plan::{Destination, Endpoint};
 use super::report::{Finding, MAX_LISTED};
 use super::shell::{Shell, quote};
 
 /// The tables that iptables-nft creates with chains of type `filter`.
 const IPTABLES_TABLES: [&str; 4] = ["filter", "mangle", "raw", "security"];
-pub(super) const FIREWALLD_TABLE: &str = "firewalld";
 /// The kernel's limit on the length of table and chain names.
 const MAX_NAME: usize = 255;
 /// The note for a command of nft or iptables.

@@ -7,6 +7,7 @@ mod addresses;
 mod adverts;
 mod code;
 mod daemon;
+mod definition;
 mod delivery;
 mod difference;
 mod examination;

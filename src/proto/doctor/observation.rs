@@ -8,9 +8,11 @@ use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
 use super::adverts::AdvertLog;
 use super::daemon::DaemonView;
-use super::firewall::FIREWALLD_TABLE;
 use super::firewalld::Firewalld;
 use super::plan::{Endpoint, VipProbe};
+
+/// The name of the nftables table that firewalld manages.
+pub(super) const FIREWALLD_TABLE: &str = "firewalld";
 
 /// The result of carrying out a [`super::Plan`]. Times count from the start of the run.
 #[derive(Clone, Debug, Default)]
