@@ -1,11 +1,8 @@
 //! Finds the differences from keepalived that concern this node, in its configuration, scripts and systemd units.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::geteuid;
 use vrrpd_config::{Consequence, Level, Problem, ProblemKind, Request, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
@@ -14,6 +11,8 @@ use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
+
+use super::keepalived;
 
 /// The scripts of instances and sync groups, to which `notify_wait` applies.
 const STATE_SCRIPTS: [&str; 5] =
@@ -32,7 +31,7 @@ impl Differences {
     /// Splits the differences into warnings and notes, in the network namespace that is examined.
     pub(super) fn into_warnings_and_notes(self) -> (Vec<FileFinding>, Vec<FileFinding>) {
         let Self { found, prevents_start } = self;
-        let is_migrating = is_keepalived_running();
+        let is_migrating = keepalived::is_running();
         let is_fault = |code| match code {
             doctor::Code::Migration(Difference::ConfigurationError) => prevents_start,
             doctor::Code::Migration(difference) => difference.outlasts_migration(),
@@ -79,22 +78,6 @@ pub(super) fn find(
     let found = search.found.into_iter().filter(|((difference, ..), _)| applies(*difference));
     let found = found.map(|((difference, file, line), text)| FileFinding::new(difference, file, line, &text));
     Differences { found: found.collect(), prevents_start: search.prevents_start }
-}
-
-/// Whether keepalived runs in the network namespace of the calling thread.
-fn is_keepalived_running() -> bool {
-    let link = |process: &Path, name| fs::read_link(process.join(name)).ok();
-    let own = link("/proc/thread-self".as_ref(), "ns/net");
-    fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path()).any(|process| {
-        // `process_names` changes the name, and only root can read the links.
-        let is_keepalived = fs::read(process.join("comm")).is_ok_and(|name| name == b"keepalived\n")
-            || link(&process, "exe").is_some_and(|program| program.ends_with("keepalived"));
-        is_keepalived
-            && fs::read_link(process.join("ns/net")).map_or_else(
-                |error| error.kind() == ErrorKind::PermissionDenied && !geteuid().is_root(),
-                |namespace| Some(namespace) == own,
-            )
-    })
 }
 
 fn is_used(block: &Setting, model: &Model) -> bool {
@@ -191,25 +174,23 @@ impl Search<'_> {
 
     /// Reports whether a script runs differently.
     fn program(&mut self, block: &Setting, setting: &Setting, command: &Command) {
-        let (Some(program), global) = (command.argv.first(), &self.model.global) else { return };
-        let is_check = matches!(setting.keyword(), "script" | "misc_path");
-        let named = if is_check {
-            block.child("user").map(Setting::argument)
-        } else {
-            command.account.as_ref().map(|account| account.user.as_str())
-        };
-        let user = named.or(global.script_user.as_ref().map(|account| account.user.as_str()));
+        let Some(program) = command.argv.first() else { return };
+        let global = &self.model.global;
+        let is_check = is_health_check(setting);
+        let default_user = global.script_user.as_ref().map(|account| account.user.as_str());
+        let user = named_user(block, setting, command).or(default_user);
         if self.host.may_run(user.map(|user| (user, None)), program, global.script_security).is_err() {
             return;
         }
-        let header = self.host.scripts().and_then(|scripts| scripts.bad_header(program));
-        if let Some(header) =
-            header.filter(|header| !matches!(header, BadHeader::Absent | BadHeader::ByteOrderMark))
+
+        if let Some(scripts) = self.host.scripts()
+            && let Some(header) = scripts.bad_header(program)
+            && !matches!(header, BadHeader::Absent | BadHeader::ByteOrderMark)
         {
             self.unusable_programs.insert(format!("`{program}`"));
             return self.add(Difference::ScriptCannotRun, setting.place(), format!("{program} {header}"));
         }
-        let skipped = self.host.skipped_by_keepalived(program, user);
+
         // Unlike a redirection, these operators decide the result. The model's list excludes quoted ones.
         if let Some(operator) = command.argv.iter().find(|word| matches!(word.as_str(), "|" | "||" | "&&"))
             && is_check
@@ -218,11 +199,27 @@ impl Search<'_> {
             let text = format!("the command after `{operator}` never runs, because the check has no shell");
             self.add(Difference::ScriptCannotRun, setting.place(), text);
         }
-        // Without a host, the model lists only the checks with shell syntax.
-        let was_ignored = skipped.as_ref().map_or_else(
-            || self.model.formerly_ignored_checks.contains(block.argument()),
-            |skipped| !skipped.by_all_versions,
-        );
+
+        if let Some((difference, text)) = self.of_skipped_script(block, setting, program, user) {
+            self.add(difference, setting.place(), text);
+        }
+    }
+
+    /// Describes a script that keepalived skips, or that vrrpd ignores only until its next restart.
+    fn of_skipped_script(
+        &self,
+        block: &Setting,
+        setting: &Setting,
+        program: &str,
+        user: Option<&str>,
+    ) -> Option<(Difference, String)> {
+        let is_check = is_health_check(setting);
+        let skipped = self.host.skipped_by_keepalived(program, user);
+        let was_ignored = match &skipped {
+            Some(skipped) => !skipped.by_all_versions,
+            // Without a host, the model lists only the checks with shell syntax.
+            None => self.model.formerly_ignored_checks.contains(block.argument()),
+        };
         let name = match block.keyword() {
             "MISC_CHECK" => format!("MISC_CHECK {}", program.rsplit('/').next().unwrap_or_default()),
             _ => block.argument().to_owned(),
@@ -230,16 +227,17 @@ impl Search<'_> {
         if is_check && was_ignored && self.is_ignored_now(&name) {
             let text =
                 format!("health check {name} fails and is ignored, but will count after the next restart");
-            self.add(Difference::CheckCountsAfterRestart, setting.place(), text);
-        } else if let Some(skipped) = skipped {
-            let effect = match (is_check, skipped.by_all_versions) {
-                (true, true) => " and counts its failures after its first success",
-                (true, false) => " and counts its failures from every start or restart",
-                (false, _) => "",
-            };
-            let text = format!("vrrpd runs {program}{effect}, but {}", skipped.reason);
-            self.add(Difference::ScriptStartsToRun, setting.place(), text);
+            return Some((Difference::CheckCountsAfterRestart, text));
         }
+
+        let skipped = skipped?;
+        let effect = match (is_check, skipped.by_all_versions) {
+            (true, true) => " and counts its failures after its first success",
+            (true, false) => " and counts its failures from every start or restart",
+            (false, _) => "",
+        };
+        let text = format!("vrrpd runs {program}{effect}, but {}", skipped.reason);
+        Some((Difference::ScriptStartsToRun, text))
     }
 
     fn is_ignored_now(&self, check: &str) -> bool {
@@ -294,28 +292,36 @@ impl Search<'_> {
         let without_agents = Access { agents: false, namespaces: true };
         let (reading, _) = without_agents.restrict(|| read(&Request { level: Level::Host, ..*source }));
         let executable = ProblemKind::ExecutableMainFile.to_string();
-        for problem in reading
-            .problems
-            .iter()
-            .filter(|problem| problem.text == executable || problem.code == "line-too-long")
-        {
-            self.add(Difference::ConfigurationError, (&problem.file, problem.line), &problem.text);
+        for problem in &reading.problems {
+            if problem.text == executable || problem.code == "line-too-long" {
+                self.add(Difference::ConfigurationError, (&problem.file, problem.line), &problem.text);
+            }
         }
+
         let interfaces = self.model.instances.iter().filter_map(|instance| instance.interface.as_ref());
         let examined: Vec<_> = interfaces.map(|name| format!("`{name}`")).collect();
-        let has_startup_script = self.model.global.process.startup.is_some();
-        for Problem { code, file, line, text, consequence, .. } in reading.harmful_problems() {
-            // The agents have not been queried. The network checks report an instance's missing `interface`, and a
-            // `startup_script` may create any interface.
-            let is_covered = *code == "takeover"
-                || *code == "no-interface"
-                    && (has_startup_script || examined.iter().any(|name| text.contains(name)))
-                || *code == "script" && self.unusable_programs.iter().any(|program| text.contains(program));
-            // The full message may quote a password.
-            if let Some(lint) = lint::find(code).filter(|_| !is_covered) {
-                self.add(Difference::ConfigurationError, (file, *line), lint.title);
-                self.prevents_start |= matches!(consequence, Consequence::EndsDaemon(_));
+        for problem in reading.harmful_problems() {
+            if !self.is_left_out(problem, &examined)
+                && let Some(lint) = lint::find(problem.code)
+            {
+                // The full message may quote a password.
+                self.add(Difference::ConfigurationError, (&problem.file, problem.line), lint.title);
+                self.prevents_start |= matches!(problem.consequence, Consequence::EndsDaemon(_));
             }
+        }
+    }
+
+    /// Whether an error of `vrrpd -t` may be spurious or has another finding. `examined` lists the interfaces that the
+    /// network checks cover, in backquotes.
+    fn is_left_out(&self, problem: &Problem, examined: &[String]) -> bool {
+        match problem.code {
+            // The agents have not been queried.
+            "takeover" => true,
+            // A `startup_script` may create any interface.
+            "no-interface" if self.model.global.process.startup.is_some() => true,
+            "no-interface" => examined.iter().any(|name| problem.text.contains(name)),
+            "script" => self.unusable_programs.iter().any(|program| problem.text.contains(program)),
+            _ => false,
         }
     }
 
@@ -342,4 +348,16 @@ fn is_script(block: &Setting, setting: &Setting) -> bool {
         (_, "misc_path" | "notify_stop" | "notify_deleted") => true,
         (_, keyword) => STATE_SCRIPTS.contains(&keyword) || SERVER_SCRIPTS.contains(&keyword),
     }
+}
+
+fn is_health_check(setting: &Setting) -> bool {
+    matches!(setting.keyword(), "script" | "misc_path")
+}
+
+/// Returns the user that the script's own line or block names.
+fn named_user<'a>(block: &'a Setting, setting: &Setting, command: &'a Command) -> Option<&'a str> {
+    if is_health_check(setting) {
+        return block.child("user").map(Setting::argument);
+    }
+    command.account.as_ref().map(|account| account.user.as_str())
 }

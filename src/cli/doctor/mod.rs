@@ -2,6 +2,7 @@
 
 mod allow;
 mod json;
+mod keepalived;
 mod migration;
 mod progress;
 mod running;

@@ -4,7 +4,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use vrrpd_control::text::count;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
-use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
+use vrrpd_proto::doctor::{FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked};
 use vrrpd_proto::packet::format_addresses;
 
 use crate::cli::stream::Terminal;
@@ -24,39 +24,58 @@ pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Term
     }
     if !report.servers.is_empty() {
         lines.push(terminal.paint(&HEADING, "Virtual servers"));
-        lines.extend(report.servers.iter().flat_map(|server| finding_lines(&server.finding, terminal)));
-    }
-    if !report.migration.is_empty() || !report.migration_notes.is_empty() {
-        lines.push(terminal.paint(&HEADING, "Migration from keepalived"));
-        for group in report.migration.chunk_by(|one, next| one.finding.notes == next.finding.notes) {
-            lines.extend(group.iter().map(|one| message_line(&one.finding, terminal)));
-            lines.extend(advice_lines(&group[0].finding, terminal));
+        for server in &report.servers {
+            lines.extend(finding_lines(&server.finding, terminal));
         }
-        let notes = report.migration_notes.iter().map(|one| &one.finding);
-        lines.extend(notes.map(|note| format!("  note[{}]: {}", note.code.as_str(), visible(&note.message))));
     }
-    let label = if report.instances.is_empty() { "Routers" } else { "Other routers" };
-    lines.extend(report.routers.iter().map(|router| router_line(label, router)));
-    if report.omitted_routers > 0 {
-        lines.push(format!("{} more routers are not listed", report.omitted_routers));
-    }
-    let is_silent = report.instances.is_empty() && report.routers.is_empty() && report.unchecked.is_empty();
-    if let Some(interface) = interface.filter(|_| is_silent) {
-        lines.push(format!("No router advertises on {}", visible(interface.as_str())));
-    }
+    lines.extend(migration_lines(report, terminal));
+    lines.extend(router_lines(report, interface));
     for skipped in &report.unchecked {
-        let label = terminal.paint(&WARNING, "skipped");
-        lines.push(format!(
-            "{label}: could not check {}: {}",
-            visible(&skipped.what),
-            visible(&skipped.reason)
-        ));
+        lines.push(skipped_line(skipped, terminal));
     }
+
     if report.is_daemon_absent {
         lines.push(NO_DAEMON.to_owned());
     }
     lines.push(summary(report));
     lines.join("\n") + "\n"
+}
+
+fn migration_lines(report: &Report, terminal: Terminal) -> Vec<String> {
+    if report.migration.is_empty() && report.migration_notes.is_empty() {
+        return Vec::new();
+    }
+
+    let mut lines = vec![terminal.paint(&HEADING, "Migration from keepalived")];
+    for group in report.migration.chunk_by(|first, next| first.finding.notes == next.finding.notes) {
+        for FileFinding { finding, .. } in group {
+            lines.push(message_line(finding, terminal));
+        }
+        lines.extend(advice_lines(&group[0].finding, terminal));
+    }
+    for FileFinding { finding, .. } in &report.migration_notes {
+        lines.push(format!("  note[{}]: {}", finding.code.as_str(), visible(&finding.message)));
+    }
+    lines
+}
+
+fn router_lines(report: &Report, interface: Option<&IfName>) -> Vec<String> {
+    let label = if report.instances.is_empty() { "Routers" } else { "Other routers" };
+    let mut lines: Vec<_> = report.routers.iter().map(|router| router_line(label, router)).collect();
+    if report.omitted_routers > 0 {
+        lines.push(format!("{} more routers are not listed", report.omitted_routers));
+    }
+
+    let is_silent = report.instances.is_empty() && report.routers.is_empty() && report.unchecked.is_empty();
+    if is_silent && let Some(interface) = interface {
+        lines.push(format!("No router advertises on {}", visible(interface.as_str())));
+    }
+    lines
+}
+
+fn skipped_line(skipped: &Unchecked, terminal: Terminal) -> String {
+    let label = terminal.paint(&WARNING, "skipped");
+    format!("{label}: could not check {}: {}", visible(&skipped.what), visible(&skipped.reason))
 }
 
 fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> {

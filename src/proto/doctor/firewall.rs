@@ -52,32 +52,49 @@ struct Suspect {
 impl FirewallHint<'_> {
     /// Adds the notes and commands for the chains that adverts pass in `direction`.
     pub(super) fn add_to(&self, finding: &mut Finding, direction: Direction) {
-        let (likely, possible): (Vec<_>, Vec<_>) =
+        let (mut suspects, possible): (Vec<_>, Vec<_>) =
             self.suspects(direction).into_iter().partition(|suspect| suspect.is_likely);
-        let is_named = |other: &Suspect| likely.is_empty() || likely.iter().any(|one| one.hook == other.hook);
-        let (named, others): (Vec<_>, Vec<_>) = possible.into_iter().partition(is_named);
-        let has_others = !others.is_empty();
-        let suspects: Vec<_> = likely.into_iter().chain(named).collect();
-        let unlisted = self.observation.skipped.iter().find(|skipped| skipped.check == Check::Firewall);
-        let last_note = match (suspects.len(), unlisted) {
-            (count, _) if count > MAX_LISTED => {
-                Some(format!("{} more chains are not listed", count - MAX_LISTED))
+        let likely_hooks: Vec<Hook> = suspects.iter().map(|suspect| suspect.hook).collect();
+        let mut has_other_hooks = false;
+        for suspect in possible {
+            if likely_hooks.is_empty() || likely_hooks.contains(&suspect.hook) {
+                suspects.push(suspect);
+            } else {
+                has_other_hooks = true;
             }
-            (_, Some(skipped)) => Some(format!("the firewall's chains cannot be listed: {}", skipped.reason)),
-            (0, None) => {
-                Some("no firewall chain has rules; check tc and XDP programs and IPsec policies".to_owned())
-            }
-            (_, None) => {
-                has_others.then(|| "a rule in a chain of another hook may drop adverts too".to_owned())
-            }
-        };
-        let must_save = suspects.iter().any(|one| !one.is_managed && !one.commands.is_empty());
+        }
+
+        let limit_note = self.limit_note(suspects.len(), has_other_hooks);
+        let must_save = suspects.iter().any(|suspect| !suspect.is_managed && !suspect.commands.is_empty());
         for Suspect { note, commands, .. } in suspects.into_iter().take(MAX_LISTED) {
             add_new(&mut finding.notes, [note]);
             add_new(&mut finding.commands, commands);
         }
-        finding.notes.extend(last_note);
-        finding.notes.extend(must_save.then(|| SAVE_RULE.to_owned()));
+        finding.notes.extend(limit_note);
+        if must_save {
+            finding.notes.push(SAVE_RULE.to_owned());
+        }
+    }
+
+    /// Returns a note if the cause may lie outside the chains that are listed.
+    fn limit_note(&self, suspect_count: usize, has_other_hooks: bool) -> Option<String> {
+        if suspect_count > MAX_LISTED {
+            return Some(format!("{} more chains are not listed", suspect_count - MAX_LISTED));
+        }
+        if let Some(skipped) =
+            self.observation.skipped.iter().find(|skipped| skipped.check == Check::Firewall)
+        {
+            return Some(format!("the firewall's chains cannot be listed: {}", skipped.reason));
+        }
+        if suspect_count == 0 {
+            return Some(
+                "no firewall chain has rules; check tc and XDP programs and IPsec policies".to_owned(),
+            );
+        }
+        if has_other_hooks {
+            return Some("a rule in a chain of another hook may drop adverts too".to_owned());
+        }
+        None
     }
 
     /// Whether any chain may drop adverts in `direction`.

@@ -44,6 +44,15 @@ struct Zone {
 }
 
 impl Zone {
+    fn has_interface(&self, interface: &IfName) -> bool {
+        self.interfaces.iter().any(|listed| listed == interface.as_str())
+    }
+
+    fn has_wildcard_for(&self, interface: &IfName) -> bool {
+        let mut prefixes = self.interfaces.iter().filter_map(|listed| listed.strip_suffix('+'));
+        prefixes.any(|prefix| interface.as_str().starts_with(prefix))
+    }
+
     /// Whether the zone accepts everything, or names `protocol` as a protocol, as a service or in a rich rule.
     fn accepts(&self, protocol: &str) -> bool {
         let mut words = self.protocols.iter().chain(&self.allowed).flat_map(|entry| entry.split('"'));
@@ -77,15 +86,13 @@ impl Zones {
     }
 
     fn of(&self, interface: &IfName) -> Option<&Zone> {
-        let name = interface.as_str();
-        let listing = |is_match: &dyn Fn(&String) -> bool| {
-            self.all.iter().find(|zone| zone.interfaces.iter().any(is_match))
-        };
-        listing(&|listed| listed == name)
-            .or_else(|| {
-                listing(&|listed| listed.strip_suffix('+').is_some_and(|start| name.starts_with(start)))
-            })
-            .or_else(|| self.all.iter().find(|zone| zone.name == self.default))
+        if let Some(zone) = self.all.iter().find(|zone| zone.has_interface(interface)) {
+            return Some(zone);
+        }
+        if let Some(zone) = self.all.iter().find(|zone| zone.has_wildcard_for(interface)) {
+            return Some(zone);
+        }
+        self.all.iter().find(|zone| zone.name == self.default)
     }
 
     /// Reports what the zone of `parent` allows and that of `vmac` does not. `protocol` is that of the adverts.

@@ -64,27 +64,43 @@ impl<'a> Target<'a> {
 }
 
 pub(super) fn endpoint(settings: &VrrpInstance, interfaces: &Interfaces) -> Result<Endpoint, Unusable> {
-    let link = settings.interface.as_ref().map(|name| usable(name, interfaces)).transpose()?;
-    let upper = match (link, &settings.own_interface, &settings.vrf) {
-        (Some(parent), Some(own), _) if !settings.xmit_base => existing(own, parent.index, interfaces),
+    let interface = match &settings.interface {
+        Some(name) => Some(usable(name, interfaces)?.index),
+        None => None,
+    };
+    let upper = match (interface, &settings.own_interface, &settings.vrf) {
+        (Some(parent), Some(own), _) if !settings.xmit_base => existing(own, parent, interfaces),
         (None, _, Some(vrf)) => Some(usable(vrf, interfaces)?.index),
         _ => None,
     };
-    let is_excluded = |address| !settings.priority.is_owner() && has_vip(settings, address);
-    let source_on = |index| interfaces.source(index, settings.family, is_excluded);
+    let destination = match &settings.transport {
+        Transport::Multicast { group } => Destination::Group(*group),
+        Transport::Unicast(unicast) => {
+            Destination::Peers(unicast.peers.iter().map(|peer| peer.address).collect())
+        }
+    };
+
     Ok(Endpoint {
-        interface: link.map(|link| link.index),
+        interface,
         upper,
         family: settings.family,
         uses_ah: matches!(settings.authentication, Authentication::Ah(_)),
-        source: settings.source.or_else(|| source_on(link?.index)).or_else(|| source_on(upper?)),
-        destination: match &settings.transport {
-            Transport::Multicast { group } => Destination::Group(*group),
-            Transport::Unicast(unicast) => {
-                Destination::Peers(unicast.peers.iter().map(|peer| peer.address).collect())
-            }
-        },
+        source: source_address(settings, [interface, upper], interfaces),
+        destination,
     })
+}
+
+/// Returns the configured source address of the adverts, or else that of the first of `links` that has one.
+fn source_address(
+    settings: &VrrpInstance,
+    links: [Option<IfIndex>; 2],
+    interfaces: &Interfaces,
+) -> Option<IpAddr> {
+    if settings.source.is_some() {
+        return settings.source;
+    }
+    let is_excluded = |address| !settings.priority.is_owner() && has_vip(settings, address);
+    links.into_iter().flatten().find_map(|index| interfaces.source(index, settings.family, is_excluded))
 }
 
 pub(super) fn usable<'i>(name: &IfName, interfaces: &'i Interfaces) -> Result<&'i Link, Unusable> {
@@ -104,17 +120,32 @@ fn base<'i>(
 
 /// Finds the VMAC or ipvlan that a running daemon has created. That daemon may have chosen another name.
 pub(super) fn existing(own: &OwnInterface, parent: IfIndex, interfaces: &Interfaces) -> Option<IfIndex> {
-    let is_it = |link: &&Link| {
-        let stacking = link.stacking.filter(|stacking| link.up && stacking.parent == Some(parent));
-        stacking.is_some_and(|stacking| match own.kind {
-            OwnKind::Vmac(mac) => link.mac == Some(mac),
-            OwnKind::Ipvlan { .. } => stacking.kind == StackingKind::IpvlanL2,
-        })
-    };
     let names = std::iter::once(own.name.clone()).chain(own.candidates().take(IPVLAN_NAMES));
-    let by_name = names.filter_map(|name| interfaces.by_name(&name)).find(is_it);
-    let by_mac = || interfaces.all().into_iter().find(is_it).filter(|_| matches!(own.kind, OwnKind::Vmac(_)));
-    by_name.or_else(by_mac).map(|link| link.index)
+    for name in names {
+        if let Some(link) = interfaces.by_name(&name)
+            && is_own_interface(link, own, parent)
+        {
+            return Some(link.index);
+        }
+    }
+
+    // Only a VMAC has a MAC address that identifies it under any name.
+    if !matches!(own.kind, OwnKind::Vmac(_)) {
+        return None;
+    }
+    let link = interfaces.all().into_iter().find(|link| is_own_interface(link, own, parent))?;
+    Some(link.index)
+}
+
+fn is_own_interface(link: &Link, own: &OwnInterface, parent: IfIndex) -> bool {
+    let Some(stacking) = link.stacking else { return false };
+    if !link.up || stacking.parent != Some(parent) {
+        return false;
+    }
+    match own.kind {
+        OwnKind::Vmac(mac) => link.mac == Some(mac),
+        OwnKind::Ipvlan { .. } => stacking.kind == StackingKind::IpvlanL2,
+    }
 }
 
 pub(super) fn has_vip(settings: &VrrpInstance, address: IpAddr) -> bool {

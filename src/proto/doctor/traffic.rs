@@ -29,42 +29,43 @@ pub(super) struct Traffic<'a> {
 impl<'a> Traffic<'a> {
     pub(super) fn of(target: &Target<'_>, interfaces: &Interfaces, observation: &'a Observation) -> Self {
         let Target { settings, endpoint, .. } = target;
-        let is_on_link = |(key, _): &FlowRef<'_>| {
-            Family::of(key.source) == endpoint.family
-                && endpoint.interface.is_none_or(|index| index == key.interface)
-        };
-        let sent = observation.sent.with_vrid(settings.vrid).filter(is_on_link);
-        let own = sent.filter(|(_, flow)| is_same_router(target, flow)).collect();
-        let mut traffic = Self { own, ..Self::default() };
+        let mut traffic = Self::default();
+        for (key, flow) in observation.sent.with_vrid(settings.vrid) {
+            if is_on_link(target, key) && is_same_router(target, flow) {
+                traffic.own.push((key, flow));
+            }
+        }
+
         let test = observation.tests.get(endpoint).and_then(|tests| tests.own);
         // Adverts for a unicast peer that is switched off pass the firewall, but never reach the link.
         let is_sending = !target.is_multicast() && observation.can_send(&settings.name) == Some(true);
         traffic.is_send_blocked =
             traffic.own.is_empty() && !is_sending && test == Some(TestResult::SendBlocked);
-        for (key, flow) in observation.arrived.with_vrid(settings.vrid).filter(is_on_link) {
-            // Some links reflect a node's own adverts, and the kernel is right to drop those.
-            let is_reflected = endpoint.source == Some(key.source)
-                || traffic.own.iter().any(|(own, _)| own.source == key.source);
-            let (is_for_this_host, is_for_instance) = match &endpoint.destination {
-                Destination::Group(group) => (key.destination == *group, true),
-                Destination::Peers(peers) => (
-                    interfaces.holding(key.destination).is_some(),
-                    endpoint.source == Some(key.destination) || peers.contains(&key.source),
-                ),
-            };
-            match (is_for_this_host, is_same_router(target, flow)) {
-                (true, true) if is_reflected => {}
-                (true, true) if key.uses_ah == endpoint.uses_ah => traffic.peers.push((key, flow)),
-                (true, false) if is_for_instance && !is_reflected => traffic.foreign.push((key, flow)),
-                _ => {}
+
+        for (key, flow) in observation.arrived.with_vrid(settings.vrid) {
+            if !is_on_link(target, key)
+                || !is_for_this_host(target, key, interfaces)
+                || traffic.is_reflected(target, key)
+            {
+                continue;
+            }
+            if is_same_router(target, flow) {
+                if key.uses_ah == endpoint.uses_ah {
+                    traffic.peers.push((key, flow));
+                }
+            } else if is_for_instance(target, key) {
+                traffic.foreign.push((key, flow));
             }
         }
-        // Without `interface`, one advert is captured on a bond or bridge and again on its port.
-        for flows in [&mut traffic.peers, &mut traffic.foreign] {
-            flows.sort_by_key(|(key, flow)| (key.source, Reverse(flow.count)));
-            flows.dedup_by_key(|(key, _)| key.source);
-        }
+
+        keep_one_per_sender(&mut traffic.peers);
+        keep_one_per_sender(&mut traffic.foreign);
         traffic
+    }
+
+    /// Whether the adverts are this node's own. Some links reflect those, and the kernel is right to drop them.
+    fn is_reflected(&self, target: &Target<'_>, key: &FlowKey) -> bool {
+        target.endpoint.source == Some(key.source) || self.own.iter().any(|(own, _)| own.source == key.source)
     }
 
     /// Whether this node was MASTER at some time during the run, or may have been.
@@ -83,6 +84,33 @@ impl<'a> Traffic<'a> {
         let masters = flows.into_iter().filter_map(|(flow, is_own)| Some((flow?, is_own)));
         masters.max_by_key(|((_, flow), _)| flow.last).map(|((key, _), is_own)| (key.source, is_own))
     }
+}
+
+fn is_on_link(target: &Target<'_>, key: &FlowKey) -> bool {
+    let endpoint = &target.endpoint;
+    Family::of(key.source) == endpoint.family && endpoint.interface.is_none_or(|index| index == key.interface)
+}
+
+fn is_for_this_host(target: &Target<'_>, key: &FlowKey, interfaces: &Interfaces) -> bool {
+    match &target.endpoint.destination {
+        Destination::Group(group) => key.destination == *group,
+        Destination::Peers(_) => interfaces.holding(key.destination).is_some(),
+    }
+}
+
+fn is_for_instance(target: &Target<'_>, key: &FlowKey) -> bool {
+    match &target.endpoint.destination {
+        Destination::Group(_) => true,
+        Destination::Peers(peers) => {
+            target.endpoint.source == Some(key.destination) || peers.contains(&key.source)
+        }
+    }
+}
+
+/// Keeps the largest flow of each sender. Without `interface`, an advert is captured on a bond and again on its port.
+fn keep_one_per_sender(flows: &mut Vec<FlowRef<'_>>) {
+    flows.sort_by_key(|(key, flow)| (key.source, Reverse(flow.count)));
+    flows.dedup_by_key(|(key, _)| key.source);
 }
 
 fn latest<'a>(flows: &[FlowRef<'a>]) -> Option<FlowRef<'a>> {

@@ -25,11 +25,20 @@ pub(super) fn files_without_keep_configuration(interfaces: &Interfaces) -> BTree
 /// Returns `None` if the `.network` file or one of its drop-ins cannot be read.
 fn keeps_addresses(file: &Path) -> Option<bool> {
     let name = file.file_name()?.to_str()?;
-    let drop_ins = drop_ins(PREFIXES.map(|prefix| format!("{prefix}/systemd/network/{name}.d").into()));
-    let files = std::iter::once(file.to_owned()).chain(drop_ins.into_iter().filter(|path| path.is_file()));
-    let texts: Vec<String> = files.map(|file| fs::read_to_string(file).ok()).collect::<Option<_>>()?;
-    let mut all = texts.iter().flat_map(|text| assignments(text));
-    // Older versions of netplan write the former name of the setting.
-    let last = all.rfind(|one| matches!(one.key.as_str(), "KeepConfiguration" | "CriticalConnection"));
-    Some(last.is_some_and(|last| KEEPING_VALUES.iter().any(|one| one.eq_ignore_ascii_case(&last.value))))
+    let directories = PREFIXES.map(|prefix| format!("{prefix}/systemd/network/{name}.d").into());
+    let mut files = vec![file.to_owned()];
+    files.extend(drop_ins(directories).into_iter().filter(|path| path.is_file()));
+
+    let mut keeps_addresses = false;
+    for file in files {
+        let text = fs::read_to_string(file).ok()?;
+        for assignment in assignments(&text) {
+            // Older versions of netplan write the former name of the setting.
+            if matches!(assignment.key.as_str(), "KeepConfiguration" | "CriticalConnection") {
+                keeps_addresses =
+                    KEEPING_VALUES.iter().any(|value| value.eq_ignore_ascii_case(&assignment.value));
+            }
+        }
+    }
+    Some(keeps_addresses)
 }
