@@ -127,19 +127,24 @@ fn with_examples(command: clap::Command) -> clap::Command {
 /// Adapts the subcommands for a program started as `keepalived`, which must accept every command line that earlier releases
 /// accepted. In those releases, each read-only subcommand ignored the options of the other read-only subcommands.
 fn for_keepalived(command: clap::Command) -> clap::Command {
-    let flags = ["json", "check"].map(|id| Arg::new(id).long(id).action(ArgAction::SetTrue));
-    let options = ["expect", "timeout", "output"].map(|id| Arg::new(id).long(id));
-    let accept_all_options = |query: clap::Command| {
-        let is_missing = |arg: &&Arg| query.get_arguments().all(|own| own.get_id() != arg.get_id());
-        let missing: Vec<Arg> = flags.iter().chain(&options).filter(is_missing).cloned().collect();
-        query.args(missing.into_iter().map(|arg| arg.hide(true)))
-    };
     command.mut_subcommands(|subcommand| match subcommand.get_name() {
         name if !needs_daemon(name) => subcommand.hide(true),
         "status" => accept_all_options(subcommand).mut_arg("expect", |arg| arg.requires(Resettable::Reset)),
         name if Query::has_subcommand(name) => accept_all_options(subcommand),
         _ => subcommand,
     })
+}
+
+/// Adds the options of the other read-only subcommands to `query`, hidden from its help.
+fn accept_all_options(mut query: clap::Command) -> clap::Command {
+    let flags = ["json", "check"].map(|id| Arg::new(id).long(id).action(ArgAction::SetTrue));
+    let options = ["expect", "timeout", "output"].map(|id| Arg::new(id).long(id));
+    for arg in flags.into_iter().chain(options) {
+        if query.get_arguments().all(|own| own.get_id() != arg.get_id()) {
+            query = query.arg(arg.hide(true));
+        }
+    }
+    query
 }
 
 /// Whether `name` is any subcommand.

@@ -41,20 +41,14 @@ async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), Outcome> {
             "method not allowed; send commands with POST",
         ));
     }
+
     let (path, query) = request.path.and_then(http::split_target).ok_or_else(|| malformed(MALFORMED))?;
     if !query.is_empty() {
         return Err(malformed("commands take no query parameters; send the arguments as a JSON body"));
     }
     let subcommand = path.strip_prefix("/v1/").unwrap_or_default().to_owned();
-    let header = |name: &str| request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
-    if header("transfer-encoding").is_some() {
-        return Err(malformed("Transfer-Encoding is not supported; send Content-Length"));
-    }
-    let length =
-        header("content-length").map_or(Some(0), |header| str::from_utf8(header.value).ok()?.parse().ok());
-    let length: usize = length
-        .filter(|length| *length <= MAX_BODY_LEN)
-        .ok_or_else(|| malformed("Content-Length must be a number from 0 to 65536"))?;
+
+    let length = body_length(request.headers)?;
     let mut body = text.get(head..).unwrap_or_default().to_vec();
     let received = body.len().min(length);
     body.resize(length, 0);
@@ -63,6 +57,26 @@ async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), Outcome> {
         .await
         .map_err(|_| malformed("the request body is shorter than its Content-Length"))?;
     Ok((subcommand, body))
+}
+
+fn body_length(headers: &[httparse::Header<'_>]) -> Result<usize, Outcome> {
+    if header_value(headers, "transfer-encoding").is_some() {
+        return Err(malformed("Transfer-Encoding is not supported; send Content-Length"));
+    }
+    let Some(value) = header_value(headers, "content-length") else { return Ok(0) };
+
+    if let Ok(text) = str::from_utf8(value)
+        && let Ok(length) = text.parse::<usize>()
+        && length <= MAX_BODY_LEN
+    {
+        return Ok(length);
+    }
+    Err(malformed("Content-Length must be a number from 0 to 65536"))
+}
+
+fn header_value<'a>(headers: &[httparse::Header<'a>], name: &str) -> Option<&'a [u8]> {
+    let header = headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+    Some(header.value)
 }
 
 /// Sends the outcome of a command. Errors are ignored, because the client may have disconnected.
