@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use vrrpd_control::api::json_line;
 use vrrpd_model::units::Family;
-use vrrpd_proto::doctor::{FileFinding, Finding, InstanceReport, Report, Router, Severity};
+use vrrpd_proto::doctor::{Cause, FileFinding, Finding, InstanceReport, Report, Router, Severity};
 
 pub(super) fn render(report: &Report) -> String {
     let of_instances = report
@@ -58,9 +58,14 @@ fn instance(instance: &InstanceReport) -> Value {
         "family": if instance.family == Family::V4 { "ipv4" } else { "ipv6" },
         "transport": if instance.is_multicast { "multicast" } else { "unicast" },
         "checked": instance.is_checked,
+        "causes": instance.causes.iter().map(cause).collect::<Value>(),
         "notes": instance.notes,
         "master": instance.master.map(|(address, is_self)| json!({"address": address, "is_self": is_self})),
     })
+}
+
+fn cause(cause: &Cause) -> Value {
+    json!({"message": cause.message, "remedy": cause.remedy})
 }
 
 fn router(router: &Router) -> Value {

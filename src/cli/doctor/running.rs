@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, SystemTime};
 
-use vrrpd_control::api::{Node, Verdict};
+use vrrpd_control::api::{Node, Problem, Verdict, VipStatus, VipVerdict};
 use vrrpd_model::config::Model;
-use vrrpd_proto::doctor::{DaemonView, Severity};
+use vrrpd_proto::doctor::{Availability, Cause, DaemonProblem, DaemonVerdict, DaemonView, Severity};
 use vrrpd_proto::health::{self, Code};
 
 /// Time in MASTER after which the daemon has reported `advert_send_failed`, in addition to one advert interval.
@@ -13,30 +13,62 @@ const SEND_FAILURE_DELAY: Duration = Duration::from_secs(2);
 
 /// Returns a view of each instance of `model` that the daemon runs. The daemon may have another configuration.
 pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView> {
-    let running: HashMap<_, _> = status.instances.iter().map(|one| ((&one.name, one.vrid), one)).collect();
+    let running: HashMap<_, _> =
+        status.instances.iter().map(|instance| ((&instance.name, instance.vrid), instance)).collect();
     let mut views = BTreeMap::new();
     for settings in &model.instances {
         let Some(instance) = running.get(&(&settings.name, settings.vrid.get())) else { continue };
         let age = SystemTime::from(instance.since.0).elapsed().unwrap_or_default();
-        let has_sent =
-            instance.state == "master" && age > SEND_FAILURE_DELAY + settings.advert_interval.duration();
+        let is_master = instance.state == "master";
+        let has_sent = is_master && age > SEND_FAILURE_DELAY + settings.advert_interval.duration();
         let can_send = (has_sent && status.health.is_some()).then_some(true);
-        views.insert(settings.name.clone(), DaemonView { can_send, ..DaemonView::default() });
+        views.insert(settings.name.clone(), DaemonView { can_send, is_master, ..DaemonView::default() });
     }
-    for vip in status.vips.into_iter().filter(|vip| vip.severity == Verdict::Critical) {
-        views.entry(vip.name).and_modify(|view| view.outage = Some((vip.message, vip.remedy)));
-    }
-    for problem in status.health.unwrap_or_default().problems {
-        let Some(view) = views.get_mut(&problem.object.name) else { continue };
-        let severity = match problem.severity {
-            health::Severity::Warning => Severity::Warning,
-            health::Severity::Critical => Severity::Error,
-        };
-        match Code::from_name(&problem.code) {
-            Some(Code::AdvertSendFailed) => view.can_send = Some(false),
-            Some(Code::SysctlFailed) => view.failed_sysctl = Some((severity, problem.cause)),
-            _ => {}
+
+    for vip in status.vips {
+        if let Some(view) = views.get_mut(&vip.name) {
+            let availability = availability(&vip);
+            view.verdict = Some(DaemonVerdict { availability, message: vip.message, remedy: vip.remedy });
         }
     }
+    for problem in status.health.unwrap_or_default().problems {
+        add_problem(&mut views, problem);
+    }
     views
+}
+
+fn availability(vip: &VipStatus) -> Availability {
+    match vip.verdict {
+        VipVerdict::SplitBrain => Availability::SplitBrain,
+        VipVerdict::NoMaster => Availability::NoMaster,
+        // This includes a critical verdict that only a newer daemon knows.
+        _ if vip.severity == Verdict::Critical => Availability::MasterFailing,
+        VipVerdict::MasterFailing => Availability::Degraded,
+        VipVerdict::NoStandby => Availability::NoStandby,
+        VipVerdict::Served | VipVerdict::StandbyUnknown => Availability::Served,
+        VipVerdict::Unknown => Availability::Unknown,
+    }
+}
+
+/// Adds a problem to the views of the instances that it affects.
+fn add_problem(views: &mut BTreeMap<String, DaemonView>, problem: Problem) {
+    let Some(code) = Code::from_name(&problem.code) else { return };
+    let severity = match problem.severity {
+        health::Severity::Warning => Severity::Warning,
+        health::Severity::Critical => Severity::Error,
+    };
+    let cause = Cause { message: problem.cause, remedy: problem.remedy };
+    // These two become findings, and therefore count only for the instance that has them.
+    let instances = match code {
+        Code::AdvertSendFailed | Code::SysctlFailed => vec![problem.object.name],
+        _ => problem.affects,
+    };
+
+    for name in instances {
+        let Some(view) = views.get_mut(&name) else { continue };
+        if code == Code::AdvertSendFailed {
+            view.can_send = Some(false);
+        }
+        view.problems.push(DaemonProblem { code, severity, cause: cause.clone() });
+    }
 }

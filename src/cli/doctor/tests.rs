@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use vrrpd_model::units::{Family, IfName, Vrid};
-use vrrpd_proto::doctor::{Code, Finding, InstanceReport, Router, Unchecked};
+use vrrpd_proto::doctor::{Cause, Code, Finding, InstanceReport, Router, Unchecked};
 
 use super::*;
 use crate::cli::invocation::{Environment, parse_in};
@@ -30,6 +30,8 @@ fn report(codes: &[Code]) -> Report {
         is_multicast: true,
         is_checked: true,
         master: None,
+        availability: None,
+        causes: Vec::new(),
         findings: codes.iter().map(finding).collect(),
         notes: Vec::new(),
     };
@@ -68,6 +70,25 @@ fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
 }
 
 #[test]
+fn the_worst_instance_comes_first_and_a_shared_cause_is_printed_once() {
+    let mut all = Report::default();
+    for (name, codes) in [("db", &[][..]), ("web", &[Code::NotServed])] {
+        let causes = vec![Cause { message: "eth1 is down".to_owned(), remedy: "Repair it.".to_owned() }];
+        all.instances.push(InstanceReport {
+            name: name.to_owned(),
+            causes,
+            ..report(codes).instances.remove(0)
+        });
+    }
+    let text = text::render(&all, None, Terminal::default());
+    assert!(
+        text.starts_with("web (eth0, VRID 51, multicast)\n  cause: eth1 is down\n  action: Repair it.\n"),
+        "{text}"
+    );
+    assert!(text.contains("db (eth0, VRID 51, multicast)\n  cause: see web above\n1 error"), "{text}");
+}
+
+#[test]
 fn names_are_escaped_in_text_and_json() {
     let mut report = report(&[Code::CannotSend]);
     let name = "a\u{1b}[2J\u{202e}";
@@ -88,7 +109,11 @@ fn a_skipped_check_is_never_reported_as_healthy() {
     for (codes, complete, incomplete) in [(&[][..], 0, 3), (&[warning], 1, 3), (&[warning, error], 2, 2)] {
         let mut report = report(codes);
         assert_eq!(status(&report).code(), complete);
-        report.unchecked.push(Unchecked { what: "adverts".to_owned(), reason: "no privileges".to_owned() });
+        report.unchecked.push(Unchecked {
+            what: "adverts".to_owned(),
+            reason: "no privileges".to_owned(),
+            repeats_cause: false,
+        });
         assert_eq!(status(&report).code(), incomplete);
     }
 }

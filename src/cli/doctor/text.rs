@@ -1,10 +1,14 @@
 //! Renders the report of `vrrpd doctor` as text. Lines are never wrapped, so that commands can be pasted.
 
+use std::collections::HashMap;
+
 use clap::builder::styling::{AnsiColor, Style};
 use vrrpd_control::text::count;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
-use vrrpd_proto::doctor::{FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked};
+use vrrpd_proto::doctor::{
+    Availability, Code, FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked,
+};
 use vrrpd_proto::packet::format_addresses;
 
 use crate::cli::stream::Terminal;
@@ -16,11 +20,17 @@ const GOOD: Style = AnsiColor::Green.on_default();
 const NO_DAEMON: &str =
     "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
 
-/// Renders `report`. `interface` is the argument of `--interface`.
+/// The message of each cause that has been printed, and the instance under which it is listed.
+type PrintedCauses<'a> = HashMap<&'a str, &'a str>;
+
+/// Renders `report`, the instances with errors first. `interface` is the argument of `--interface`.
 pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Terminal) -> String {
     let mut lines = Vec::new();
-    for instance in &report.instances {
-        lines.extend(instance_lines(instance, terminal));
+    let mut instances: Vec<&InstanceReport> = report.instances.iter().collect();
+    instances.sort_by_key(|instance| (!instance.has_error(), is_healthy(instance)));
+    let mut printed = PrintedCauses::new();
+    for instance in instances {
+        lines.extend(instance_lines(instance, &mut printed, terminal));
     }
     if !report.servers.is_empty() {
         lines.push(terminal.paint(&HEADING, "Virtual servers"));
@@ -75,18 +85,29 @@ fn router_lines(report: &Report, interface: Option<&IfName>) -> Vec<String> {
 
 fn skipped_line(skipped: &Unchecked, terminal: Terminal) -> String {
     let label = terminal.paint(&WARNING, "skipped");
+    if skipped.repeats_cause {
+        return format!("{label}: could not check {}", visible(&skipped.what));
+    }
     format!("{label}: could not check {}: {}", visible(&skipped.what), visible(&skipped.reason))
 }
 
-fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> {
-    let name = terminal.paint(&HEADING, &visible(&instance.name));
-    let interface = visible(instance.interface.as_ref().map_or("any interface", IfName::as_str));
-    let transport = if instance.is_multicast { "multicast" } else { "unicast" };
-    let mut lines = vec![format!("{name} ({interface}, VRID {}, {transport})", instance.vrid)];
+fn is_healthy(instance: &InstanceReport) -> bool {
+    instance.findings.is_empty()
+        && instance.causes.is_empty()
+        && !instance.availability.is_some_and(Availability::is_outage)
+}
+
+fn instance_lines<'a>(
+    instance: &'a InstanceReport,
+    printed: &mut PrintedCauses<'a>,
+    terminal: Terminal,
+) -> Vec<String> {
+    let mut lines = vec![heading_line(instance, terminal)];
+    lines.extend(cause_lines(instance, printed));
     lines.extend(instance.findings.iter().flat_map(|finding| finding_lines(finding, terminal)));
     if !instance.is_checked {
         lines.push("  not fully checked; see below".to_owned());
-    } else if instance.findings.is_empty() {
+    } else if is_healthy(instance) {
         let adverts = match instance.master {
             Some((_, true)) => "this node is MASTER".to_owned(),
             Some((source, false)) => format!("{source} is MASTER"),
@@ -95,6 +116,57 @@ fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> 
         lines.push(format!("  {}: {adverts}", terminal.paint(&GOOD, "ok")));
     }
     lines.extend(instance.notes.iter().map(|note| format!("  note: {}", visible(note))));
+    lines
+}
+
+fn heading_line(instance: &InstanceReport, terminal: Terminal) -> String {
+    let name = terminal.paint(&HEADING, &visible(&instance.name));
+    let interface = visible(instance.interface.as_ref().map_or("any interface", IfName::as_str));
+    let transport = if instance.is_multicast { "multicast" } else { "unicast" };
+    let heading = format!("{name} ({interface}, VRID {}, {transport})", instance.vrid);
+    let Some(availability) = instance.availability else { return heading };
+
+    // The daemon does not see every fault that the examination of the host finds.
+    let may_be_affected = instance.has_error()
+        || instance
+            .findings
+            .iter()
+            .any(|finding| matches!(finding.code, Code::VipBlocked | Code::VmacFiltered));
+    let (style, verdict) = match availability {
+        Availability::Served | Availability::NoStandby if may_be_affected => {
+            (WARNING, "clients may be affected, although a MASTER holds the VIPs")
+        }
+        Availability::Served => (GOOD, "clients are served"),
+        Availability::NoStandby => (WARNING, "clients are served, but there is no standby"),
+        Availability::Degraded => (WARNING, "clients may be affected by a problem on the MASTER"),
+        Availability::MasterFailing => (ERROR, "clients are affected by a failure on the MASTER"),
+        Availability::NoMaster => (ERROR, "clients are not served"),
+        Availability::SplitBrain => (ERROR, "clients are affected by a split brain"),
+        Availability::Unknown => (WARNING, "this node cannot observe whether clients are served"),
+    };
+    format!("{heading}: {}", terminal.paint(&style, verdict))
+}
+
+/// Formats the causes with their remedies. A cause that several instances share is printed for the first of them.
+fn cause_lines<'a>(instance: &'a InstanceReport, printed: &mut PrintedCauses<'a>) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut new_causes = Vec::new();
+    for cause in &instance.causes {
+        if let Some(first) = printed.get(cause.message.as_str()) {
+            lines.push(format!("  cause: see {} above", visible(first)));
+        } else {
+            printed.insert(&cause.message, &instance.name);
+            new_causes.push(cause);
+        }
+    }
+    lines.dedup();
+
+    for group in new_causes.chunk_by(|first, next| first.remedy == next.remedy) {
+        for cause in group {
+            lines.push(format!("  cause: {}", visible(&cause.message)));
+        }
+        lines.push(format!("  action: {}", visible(&group[0].remedy)));
+    }
     lines
 }
 

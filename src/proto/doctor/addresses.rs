@@ -12,6 +12,7 @@ use super::report::{Finding, MAX_LISTED, bounded};
 use super::shell::{Shell, interface_setting};
 use super::target::Target;
 use super::traffic::Traffic;
+use crate::health;
 use crate::packet::format_addresses;
 use crate::track::{Interfaces, StackingKind};
 
@@ -193,12 +194,10 @@ impl Addresses<'_> {
         if let Some((key, _)) = self.traffic.peers.first() {
             let is_delivered =
                 self.observation.delivered.with_vrid(key.vrid).any(|(got, _)| got.source == key.source);
-            return (is_delivered && !self.traffic.is_send_blocked).then(|| {
-                format!(
-                    "{} is also MASTER, so it drops or rejects this node's adverts; run `vrrpd doctor` there",
-                    key.source
-                )
-            });
+            if !is_delivered || self.traffic.is_send_blocked {
+                return None;
+            }
+            return Some(self.second_master_cause(key.source));
         }
         let is_own = |source: &IpAddr| self.traffic.own.iter().any(|(key, _)| key.source == *source);
         let mut advertisers = vips.iter().filter_map(|vip| self.context.advertised.get(vip).copied());
@@ -209,6 +208,22 @@ impl Addresses<'_> {
             ),
             None => self.silent_host_cause(),
         })
+    }
+
+    /// Guesses why a peer whose adverts arrive is MASTER too. A known mismatch replaces the guess.
+    fn second_master_cause(&self, peer: IpAddr) -> String {
+        // A daemon that has noticed the split brain would also have noticed a different password.
+        let view = self.observation.daemon.get(&self.target.settings.name);
+        if view.is_some_and(|view| view.has_problem(health::Code::SplitBrain)) {
+            return format!(
+                "{peer} is also MASTER, so this node's adverts probably do not reach it; allow VRRP in its firewall, \
+                 for which `vrrpd doctor` there prints the command"
+            );
+        }
+        format!(
+            "{peer} is also MASTER, so it drops or rejects this node's adverts; if both nodes have the same \
+             `authentication`, run `vrrpd doctor` there"
+        )
     }
 
     fn silent_host_cause(&self) -> String {

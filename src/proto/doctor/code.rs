@@ -157,7 +157,7 @@ impl Code {
                 explanation: "Adverts with the instance's VRID list none of its VIPs. Two unrelated virtual routers then take \
                               part in one election or reject each other's adverts, and they have the same virtual MAC address.",
                 remedy: "Give one of them another `virtual_router_id`, on all its nodes. `vrrpd doctor --interface NAME` lists \
-                         the VRIDs in use on a link.",
+                         the VRIDs in use on a link. If both are nodes of one cluster, give them the same `virtual_ipaddress`.",
             },
             Self::ForwardingOff => Definition {
                 name: "forwarding-off",
@@ -189,7 +189,7 @@ impl Code {
                 title: "the running daemon reports an outage of the VIPs",
                 explanation: "No fault was found in this host's network, but the daemon's verdict on the VIPs is critical, for \
                               example because all nodes are in FAULT.",
-                remedy: "Run `vrrpd status`, which lists the causes.",
+                remedy: "Repair the cause that `vrrpd doctor` lists first, or what `vrrpd status` reports on the other nodes.",
             },
             Self::SysctlUnset => Definition {
                 name: "sysctl-unset",

@@ -1,31 +1,132 @@
-//! The findings that only the running daemon can provide.
+//! The verdict, causes and findings that only the running daemon can provide.
 
 use super::code::{Code, Severity};
-use super::report::Finding;
+use super::report::{Availability, Cause, Finding, InstanceReport, MAX_LISTED};
+use crate::health;
+
+const RESTORE_STANDBY: &str = "Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.";
+const REPAIR_MASTER: &str =
+    "Repair the MASTER or correct its configuration. `vrrpd nodes` compares the nodes.";
 
 /// What the running daemon reports about one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DaemonView {
     /// Whether the kernel accepts the adverts that the instance sends; `None` if it has not sent enough of them.
     pub can_send: Option<bool>,
-    /// The message and the remedy of a critical verdict on the VIPs.
-    pub outage: Option<(String, Option<String>)>,
-    /// The severity and the cause of the problem `sysctl_failed`.
-    pub failed_sysctl: Option<(Severity, String)>,
+    pub is_master: bool,
+    pub verdict: Option<DaemonVerdict>,
+    /// The health problems that affect the instance, the most severe first.
+    pub problems: Vec<DaemonProblem>,
+}
+
+/// The daemon's verdict on the VIPs of an instance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DaemonVerdict {
+    pub availability: Availability,
+    pub message: String,
+    pub remedy: Option<String>,
+}
+
+/// A health problem of the daemon.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DaemonProblem {
+    pub code: health::Code,
+    pub severity: Severity,
+    pub cause: Cause,
+}
+
+impl DaemonProblem {
+    /// Whether this is a difference between the nodes that keeps them from holding one election.
+    fn is_mismatch(&self) -> bool {
+        matches!(self.code, health::Code::ConfigMismatch | health::Code::VridMismatch)
+            && self.severity == Severity::Error
+    }
 }
 
 impl DaemonView {
-    /// Adds to the other `findings` of the instance. An outage is left out if an error may already explain it.
-    pub(super) fn add_to(&self, findings: &mut Vec<Finding>) {
-        if let Some((severity, cause)) = self.failed_sysctl.clone() {
-            let notes = vec![Code::SysctlUnset.remedy().to_owned()];
-            findings.push(Finding { severity, notes, ..Finding::new(Code::SysctlUnset, cause) });
+    pub(super) fn has_problem(&self, code: health::Code) -> bool {
+        self.problems.iter().any(|problem| problem.code == code)
+    }
+
+    /// Adds to what the examination of the host has found for the instance.
+    pub(super) fn add_to(&self, report: &mut InstanceReport) {
+        for DaemonProblem { code, severity, cause } in &self.problems {
+            if *code == health::Code::SysctlFailed {
+                let finding = Finding::new(Code::SysctlUnset, cause.message.clone());
+                report.findings.push(Finding {
+                    severity: *severity,
+                    notes: vec![cause.remedy.clone()],
+                    ..finding
+                });
+            }
         }
-        if let Some((message, remedy)) = self.outage.clone()
-            && findings.iter().all(|finding| finding.severity != Severity::Error)
+
+        let mut mismatches = Vec::new();
+        let mut failures = Vec::new();
+        let mut has_critical_cause = false;
+        for problem in
+            self.problems.iter().filter(|problem| self.is_cause(problem.code, report)).take(MAX_LISTED)
         {
-            findings
-                .push(Finding { notes: Vec::from_iter(remedy), ..Finding::new(Code::NotServed, message) });
+            has_critical_cause |= problem.severity == Severity::Error;
+            if problem.is_mismatch() {
+                mismatches.push(problem.cause.clone());
+            } else {
+                failures.push(problem.cause.clone());
+            }
         }
+        if !mismatches.is_empty() {
+            report.explain_split_brain(mismatches);
+        }
+        report.causes.extend(failures);
+
+        self.add_verdict(report, has_critical_cause);
+    }
+
+    /// Whether a problem helps to explain the verdict, and is not described better elsewhere in `report`.
+    fn is_cause(&self, code: health::Code, report: &InstanceReport) -> bool {
+        use health::Code as Problem;
+        match code {
+            // The verdict and the finding `sysctl-unset` state these.
+            Problem::SplitBrain | Problem::NoStandby | Problem::SysctlFailed => false,
+            // These have no effect on which node holds the VIPs.
+            Problem::CheckDisabled | Problem::NotifyFailed | Problem::ResetUnavailable => false,
+            // The examination of the host also names the chain or the command.
+            Problem::AdvertsBlocked | Problem::AdvertSendFailed | Problem::DuplicateAddress => {
+                !report.has_error()
+            }
+            // The router may belong to another cluster, whose password or interval this node must not adopt.
+            Problem::ConfigMismatch => !report.has_finding(Code::VridCollision),
+            Problem::ConfigDrift => {
+                !self.has_problem(Problem::ConfigMismatch) && !self.has_problem(Problem::VridMismatch)
+            }
+            _ => true,
+        }
+    }
+
+    /// Adds the verdict. Its sentence is left out if an error may already explain it.
+    fn add_verdict(&self, report: &mut InstanceReport, has_critical_cause: bool) {
+        let Some(DaemonVerdict { availability, message, remedy }) = self.verdict.clone() else { return };
+        report.availability = Some(availability);
+        if report.has_error() {
+            return;
+        }
+
+        if availability.is_outage() {
+            let mut finding = Finding::new(Code::NotServed, message);
+            // For a failing master, the verdict may advise a switchover, which is quicker than any repair.
+            if !has_critical_cause || availability == Availability::MasterFailing {
+                finding.notes.extend(remedy);
+            }
+            report.findings.push(finding);
+            return;
+        }
+
+        // Only the verdict names a cause that lies on another node.
+        let usual_remedy = match availability {
+            Availability::NoStandby if self.is_master || report.causes.is_empty() => RESTORE_STANDBY,
+            Availability::Degraded if report.causes.is_empty() => REPAIR_MASTER,
+            _ => return,
+        };
+        report.causes.push(Cause { message, remedy: remedy.unwrap_or_else(|| usual_remedy.to_owned()) });
     }
 }

@@ -10,7 +10,6 @@ use vrrpd_model::units::{Family, IfIndex, IfName};
 use super::addresses::{Addresses, VipContext};
 use super::code::Code;
 use super::delivery::Delivery;
-use super::forwarding;
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{Destination, Endpoint, Plan};
 use super::report::{InstanceReport, Report, Unchecked};
@@ -20,6 +19,8 @@ use super::shell::Shell;
 use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
+use super::{forwarding, mismatch};
+use crate::health;
 use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
@@ -124,17 +125,21 @@ impl<'a> Examination<'a> {
             shell,
         };
         for (settings, entry) in self.model.instances.iter().zip(&examined) {
+            let view = observation.daemon.get(&settings.name);
             let mut instance = match entry {
                 Ok((target, traffic)) => {
                     self.diagnose_instance(target, traffic, &evidence, &mut report.unchecked)
                 }
                 Err(reason) => {
-                    report.unchecked.push(unchecked(format!("instance {}", settings.name), reason));
+                    let repeats_cause = **reason != Unusable::Changed
+                        && view.is_some_and(|view| view.has_problem(health::Code::InterfaceDown));
+                    let skipped = unchecked(format!("instance {}", settings.name), reason);
+                    report.unchecked.push(Unchecked { repeats_cause, ..skipped });
                     empty_report(settings)
                 }
             };
-            if let Some(view) = observation.daemon.get(&settings.name) {
-                view.add_to(&mut instance.findings);
+            if let Some(view) = view {
+                view.add_to(&mut instance);
             }
             report.instances.push(instance);
         }
@@ -209,6 +214,11 @@ impl<'a> Examination<'a> {
             notes,
             ..empty_report(target.settings)
         };
+        if report.has_finding(Code::DuplicateAddress)
+            && let Some(cause) = mismatch::find(traffic, observation)
+        {
+            report.explain_split_brain(vec![cause]);
+        }
         self.diagnose_access(target, evidence, holds_vip, &mut report);
         report
     }
@@ -301,7 +311,7 @@ fn has_lost_adverts(observation: &Observation) -> bool {
 }
 
 fn unchecked(what: String, reason: impl ToString) -> Unchecked {
-    Unchecked { what, reason: reason.to_string() }
+    Unchecked { what, reason: reason.to_string(), repeats_cause: false }
 }
 
 fn empty_report(settings: &VrrpInstance) -> InstanceReport {
@@ -313,6 +323,8 @@ fn empty_report(settings: &VrrpInstance) -> InstanceReport {
         is_multicast: matches!(settings.transport, Transport::Multicast { .. }),
         is_checked: false,
         master: None,
+        availability: None,
+        causes: Vec::new(),
         findings: Vec::new(),
         notes: Vec::new(),
     }

@@ -14,6 +14,7 @@ mod examination;
 mod firewall;
 mod firewalld;
 mod forwarding;
+mod mismatch;
 mod observation;
 mod plan;
 mod report;
@@ -28,7 +29,7 @@ mod traffic;
 
 pub use adverts::{AdvertLog, Flow, FlowKey};
 pub use code::{Code, Severity};
-pub use daemon::DaemonView;
+pub use daemon::{DaemonProblem, DaemonVerdict, DaemonView};
 pub use difference::Difference;
 pub use examination::Examination;
 pub use firewalld::{Firewalld, Zones};
@@ -37,5 +38,7 @@ pub use observation::{
     ReversePath, Skipped, TableFamily, TestResult,
 };
 pub use plan::{Destination, Endpoint, Plan, VipProbe};
-pub use report::{FileFinding, Finding, InstanceReport, Report, Router, ServerFinding, Unchecked};
+pub use report::{
+    Availability, Cause, FileFinding, Finding, InstanceReport, Report, Router, ServerFinding, Unchecked,
+};
 pub use shell::{Shell, quote};

@@ -54,9 +54,59 @@ pub struct InstanceReport {
     pub is_checked: bool,
     /// The source address of the last advert for this virtual router, and whether this node sent it.
     pub master: Option<(IpAddr, bool)>,
+    /// The running daemon's verdict on the VIPs.
+    pub availability: Option<Availability>,
+    /// The known causes of that verdict and of the findings. They do not affect the exit status.
+    pub causes: Vec<Cause>,
     pub findings: Vec<Finding>,
     /// What the run could not verify in the host's present state, and advice. Notes do not affect the exit status.
     pub notes: Vec<String>,
+}
+
+impl InstanceReport {
+    pub fn has_error(&self) -> bool {
+        self.findings.iter().any(|finding| finding.severity == Severity::Error)
+    }
+
+    pub fn has_finding(&self, code: Code) -> bool {
+        self.findings.iter().any(|finding| finding.code == code)
+    }
+
+    /// Makes `mismatches` the only causes, and removes the guesses about why another host has the VIPs.
+    pub(super) fn explain_split_brain(&mut self, mismatches: Vec<Cause>) {
+        self.causes = mismatches;
+        for finding in &mut self.findings {
+            if finding.code == Code::DuplicateAddress {
+                finding.notes.clear();
+            }
+        }
+    }
+}
+
+/// Whether the clients of an instance are served, according to the running daemon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Availability {
+    Served,
+    NoStandby,
+    /// The master has a failure that may not affect clients.
+    Degraded,
+    MasterFailing,
+    NoMaster,
+    SplitBrain,
+    Unknown,
+}
+
+impl Availability {
+    pub fn is_outage(self) -> bool {
+        matches!(self, Self::MasterFailing | Self::NoMaster | Self::SplitBrain)
+    }
+}
+
+/// A failure or a difference between the nodes, with its repair.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cause {
+    pub message: String,
+    pub remedy: String,
 }
 
 /// A finding that concerns virtual servers.
@@ -135,4 +185,6 @@ pub struct Router {
 pub struct Unchecked {
     pub what: String,
     pub reason: String,
+    /// Whether the reason is also one of the [`InstanceReport::causes`].
+    pub repeats_cause: bool,
 }

@@ -32,7 +32,8 @@ impl Members {
             let addresses = format_addresses(flow.addresses.iter().copied());
             let message =
                 format!("{} also uses VRID {}, for other addresses ({addresses})", key.source, key.vrid);
-            let note = "give one of the two virtual routers another `virtual_router_id`, on all its nodes";
+            let note = "if it is a node of this cluster, give all nodes the same `virtual_ipaddress`; otherwise give one \
+                        of the two clusters another `virtual_router_id`, on all its nodes";
             Finding { notes: vec![note.to_owned()], ..Finding::new(Code::VridCollision, message) }
         }))
     }
