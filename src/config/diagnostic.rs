@@ -32,6 +32,11 @@ impl<'r> Diagnostic<'r> {
         self.is_harmful
     }
 
+    /// Whether only the code of the problem is public.
+    pub fn is_hidden(&self) -> bool {
+        *self.disclosure == Disclosure::CodeOnly
+    }
+
     /// Returns the message for the status, which every local user can read.
     pub fn public_message(&self) -> String {
         let Problem { code, text, suggestion, .. } = self.problem;

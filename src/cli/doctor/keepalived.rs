@@ -12,7 +12,10 @@ pub(super) fn is_running() -> bool {
     let Ok(entries) = fs::read_dir("/proc") else { return false };
     for entry in entries.flatten() {
         let process = entry.path();
-        if is_keepalived(&process) && may_be_in_namespace(&process, own_namespace.as_deref()) {
+        if is_keepalived(&process)
+            && !is_vrrpd(&process)
+            && may_be_in_namespace(&process, own_namespace.as_deref())
+        {
             return true;
         }
     }
@@ -23,6 +26,12 @@ pub(super) fn is_running() -> bool {
 fn is_keepalived(process: &Path) -> bool {
     fs::read(process.join("comm")).is_ok_and(|name| name == b"keepalived\n")
         || fs::read_link(process.join("exe")).is_ok_and(|program| program.ends_with("keepalived"))
+}
+
+/// Whether the process runs this binary, which may be installed under the name `keepalived`.
+fn is_vrrpd(process: &Path) -> bool {
+    let Ok(program) = fs::read_link(process.join("exe")) else { return false };
+    std::env::current_exe().is_ok_and(|own| own == program)
 }
 
 fn may_be_in_namespace(process: &Path, namespace: Option<&Path>) -> bool {

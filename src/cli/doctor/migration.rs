@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::{Consequence, Level, Problem, ProblemKind, Request, Setting, lint, read};
+use vrrpd_config::{Consequence, Diagnostic, Level, Problem, ProblemKind, Request, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
@@ -11,8 +11,6 @@ use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
-
-use super::keepalived;
 
 /// The scripts of instances and sync groups, to which `notify_wait` applies.
 const STATE_SCRIPTS: [&str; 5] =
@@ -28,10 +26,9 @@ pub(super) struct Differences {
 }
 
 impl Differences {
-    /// Splits the differences into warnings and notes, in the network namespace that is examined.
-    pub(super) fn into_warnings_and_notes(self) -> (Vec<FileFinding>, Vec<FileFinding>) {
+    /// Splits the differences into warnings and notes. `is_migrating` means that keepalived is running.
+    pub(super) fn into_warnings_and_notes(self, is_migrating: bool) -> (Vec<FileFinding>, Vec<FileFinding>) {
         let Self { found, prevents_start } = self;
-        let is_migrating = keepalived::is_running();
         let is_fault = |code| match code {
             doctor::Code::Migration(Difference::ConfigurationError) => prevents_start,
             doctor::Code::Migration(difference) => difference.outlasts_migration(),
@@ -300,12 +297,13 @@ impl Search<'_> {
 
         let interfaces = self.model.instances.iter().filter_map(|instance| instance.interface.as_ref());
         let examined: Vec<_> = interfaces.map(|name| format!("`{name}`")).collect();
-        for problem in reading.harmful_problems() {
+        for diagnostic in reading.diagnostics().filter(Diagnostic::is_harmful) {
+            let problem = diagnostic.problem();
             if !self.is_left_out(problem, &examined)
                 && let Some(lint) = lint::find(problem.code)
             {
-                // The full message may quote a password.
-                self.add(Difference::ConfigurationError, (&problem.file, problem.line), lint.title);
+                let text = error_text(diagnostic, lint.title);
+                self.add(Difference::ConfigurationError, (&problem.file, problem.line), text);
                 self.prevents_start |= matches!(problem.consequence, Consequence::EndsDaemon(_));
             }
         }
@@ -338,6 +336,18 @@ impl Search<'_> {
                 format!("`{}=` {effect}", setting.key),
             );
         }
+    }
+}
+
+/// Returns the message of a configuration error, or only its `title` if the message may quote a password.
+fn error_text(diagnostic: Diagnostic<'_>, title: &str) -> String {
+    if !diagnostic.is_hidden() {
+        return diagnostic.public_message();
+    }
+    let problem = diagnostic.problem();
+    match &problem.suggestion {
+        Some(keyword) if problem.code == "unknown-keyword" => format!("{title} (did you mean `{keyword}`?)"),
+        _ => title.to_owned(),
     }
 }
 

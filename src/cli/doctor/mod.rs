@@ -73,7 +73,11 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
             if request.json {
                 drop(Stream::Stdout.write(json::render_error(&error.to_string()).as_bytes()));
             }
-            return Outcome::error(UNKNOWN, format!("error: {error}")).print();
+            let mut message = format!("error: {error}");
+            if matches!(error, Error::Configuration(_)) && keepalived::is_running() {
+                message = format!("{}\n{}", message.trim_end(), text::CANNOT_START);
+            }
+            return Outcome::error(UNKNOWN, message).print();
         }
     };
     allow::apply(&mut report, &request.allowed, &source);
@@ -119,7 +123,8 @@ fn examine(
     if let Some(name) = &place.net_namespace {
         enter_network_namespace(name).map_err(|error| Error::Namespace(name.clone(), error))?;
     }
-    let (migration, migration_notes) = differences.into_warnings_and_notes();
+    let is_keepalived_running = keepalived::is_running();
+    let (migration, migration_notes) = differences.into_warnings_and_notes(is_keepalived_running);
     let before = interfaces().map_err(Error::Interfaces)?;
     let mut examination = Examination::new(model, &before, request.interface.as_ref());
     let plan = examination.plan();
@@ -148,6 +153,7 @@ fn examine(
         migration,
         migration_notes,
         is_daemon_absent,
+        is_before_migration: is_daemon_absent && is_keepalived_running,
         ..examination.diagnose(&observation, shell, ipvs_shell)
     })
 }

@@ -89,6 +89,23 @@ fn the_worst_instance_comes_first_and_a_shared_cause_is_printed_once() {
 }
 
 #[test]
+fn before_a_migration_the_last_line_states_whether_the_node_is_ready() {
+    let skipped =
+        Unchecked { what: "adverts".to_owned(), reason: "not root".to_owned(), repeats_cause: false };
+    for (report, expected) in [
+        (report(&[]), "This node is ready"),
+        (report(&[Code::VmacFiltered]), "This node is not ready"),
+        (report(&[Code::CannotSend]), "This node is not ready"),
+        (Report { unchecked: vec![skipped], ..report(&[]) }, "It is not known"),
+    ] {
+        let report = Report { is_daemon_absent: true, is_before_migration: true, ..report };
+        let text = text::render(&report, None, Terminal::default());
+        assert!(text.contains("keepalived is running") && !text.contains("does not answer"), "{text}");
+        assert!(text.lines().last().unwrap().starts_with(expected), "{text}");
+    }
+}
+
+#[test]
 fn names_are_escaped_in_text_and_json() {
     let mut report = report(&[Code::CannotSend]);
     let name = "a\u{1b}[2J\u{202e}";

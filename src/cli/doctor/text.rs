@@ -19,6 +19,10 @@ const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
 const NO_DAEMON: &str =
     "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
+const KEEPALIVED_RUNS: &str =
+    "note: keepalived is running on this node, so the host and its files were checked for a migration";
+/// The last line before a migration if the configuration cannot be examined.
+pub(super) const CANNOT_START: &str = "This node is not ready for vrrpd: keepalived is running, but vrrpd would not start with this configuration";
 
 /// The message of each cause that has been printed, and the instance under which it is listed.
 type PrintedCauses<'a> = HashMap<&'a str, &'a str>;
@@ -44,10 +48,15 @@ pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Term
         lines.push(skipped_line(skipped, terminal));
     }
 
-    if report.is_daemon_absent {
+    if report.is_before_migration {
+        lines.push(KEEPALIVED_RUNS.to_owned());
+    } else if report.is_daemon_absent {
         lines.push(NO_DAEMON.to_owned());
     }
     lines.push(summary(report));
+    if report.is_before_migration {
+        lines.push(readiness(report).to_owned());
+    }
     lines.join("\n") + "\n"
 }
 
@@ -205,5 +214,18 @@ fn summary(report: &Report) -> String {
     match report.unchecked.len() {
         0 => format!("{errors}, {warnings}"),
         skipped => format!("{errors}, {warnings}, {} skipped", count(skipped, "check")),
+    }
+}
+
+/// Returns the last line before a migration. The node is ready only if the exit status is 0.
+fn readiness(report: &Report) -> &'static str {
+    if report.count(Severity::Error) > 0 {
+        "This node is not ready for vrrpd: correct the errors above"
+    } else if report.count(Severity::Warning) > 0 {
+        "This node is not ready for vrrpd: correct each warning above, or accept it with --allow CODE"
+    } else if !report.unchecked.is_empty() {
+        "It is not known whether this node is ready for vrrpd, because a check was skipped"
+    } else {
+        "This node is ready for vrrpd"
     }
 }

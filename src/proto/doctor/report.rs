@@ -30,6 +30,8 @@ pub struct Report {
     pub unchecked: Vec<Unchecked>,
     /// Whether no daemon has answered a status query. That is no finding, because the host may be about to get one.
     pub is_daemon_absent: bool,
+    /// Whether keepalived runs in place of vrrpd.
+    pub is_before_migration: bool,
 }
 
 impl Report {

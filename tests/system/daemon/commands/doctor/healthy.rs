@@ -20,6 +20,8 @@ const LIMIT: Duration = Duration::from_secs(30);
 const CLEAN: &str = "\n0 errors, 0 warnings\n";
 const NO_DAEMON: &str =
     "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
+const KEEPALIVED_RUNS: &str =
+    "note: keepalived is running on this node, so the host and its files were checked for a migration";
 
 #[test]
 fn a_rule_for_the_peer_alone_and_a_failover_during_the_run_cause_no_finding() {
@@ -181,8 +183,11 @@ mod exclusive {
             in_parallel(nodes.iter().map(|node| (node.host(), configuration_of(node))), |(host, file)| {
                 let (status, output) = doctor(host.namespace(), &["-f", &file]);
                 // The command is not told where the status socket of the daemon is.
-                let end = format!(" is MASTER\n{NO_DAEMON}{CLEAN}");
-                let is_clean = output.ends_with(&end) && !output.contains("secret");
+                let beside_vrrpd = format!(" is MASTER\n{NO_DAEMON}{CLEAN}");
+                let beside_keepalived =
+                    format!(" is MASTER\n{KEEPALIVED_RUNS}{CLEAN}This node is ready for vrrpd\n");
+                let is_clean = (output.ends_with(&beside_vrrpd) || output.ends_with(&beside_keepalived))
+                    && !output.contains("secret");
                 assert!(status == Some(0) && is_clean, "{protocol:?} {subject:?} {lines:?}:\n{output}");
             });
         });

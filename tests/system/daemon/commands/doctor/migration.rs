@@ -55,6 +55,7 @@ vrrp_script unused {
 vrrp_instance web {
     interface eth0
     virtual_router_id 51
+    priorty 100 => configuration-error
     virtual_ipaddress {
         10.0.0.100/24
     }
@@ -193,7 +194,8 @@ fn each_difference_is_reported_at_its_line_and_no_script_runs() {
     // A configuration without scripts, so that only `doctor` could run one.
     let keepalived = site.lab.host(1).start(Program::Peer, &Protocol::V3.configuration(1, HIGH, &[]));
     site.lab.wait(LIMIT, "keepalived is MASTER", || keepalived.has_address(Protocol::V3.vip()));
-    site.assert_findings(site.directory.path());
+    let report = site.assert_findings(site.directory.path());
+    assert!(report.to_string().contains("`priorty`"), "{report}");
     assert!(["ran", "fifo"].iter().all(|name| !site.directory.path().join(name).exists()));
 
     let guide = include_str!("../../../../../docs/guides/migration-differences.md");
