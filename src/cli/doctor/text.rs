@@ -137,10 +137,9 @@ fn heading_line(instance: &InstanceReport, terminal: Terminal) -> String {
 
     // The daemon does not see every fault that the examination of the host finds.
     let may_be_affected = instance.has_error()
-        || instance
-            .findings
-            .iter()
-            .any(|finding| matches!(finding.code, Code::VipBlocked | Code::VmacFiltered));
+        || instance.findings.iter().any(|finding| {
+            matches!(finding.code, Code::VipBlocked | Code::VmacFiltered | Code::DirectorLoop)
+        });
     let (style, verdict) = match availability {
         Availability::Served | Availability::NoStandby if may_be_affected => {
             (WARNING, "clients may be affected, although a MASTER holds the VIPs")

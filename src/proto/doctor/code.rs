@@ -36,11 +36,12 @@ pub enum Code {
     VmacFiltered,
     NotServed,
     SysctlUnset,
+    DirectorLoop,
     Migration(Difference),
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 12] = [
+    const OF_NETWORK: [Self; 13] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -53,6 +54,7 @@ impl Code {
         Self::VmacFiltered,
         Self::NotServed,
         Self::SysctlUnset,
+        Self::DirectorLoop,
     ];
 
     pub fn all() -> impl Iterator<Item = Self> + Clone {
@@ -69,7 +71,10 @@ impl Code {
     }
 
     pub fn severity(self) -> Severity {
-        if matches!(self, Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::Migration(_)) {
+        if matches!(
+            self,
+            Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::DirectorLoop | Self::Migration(_)
+        ) {
             Severity::Warning
         } else {
             Severity::Error
@@ -183,6 +188,15 @@ impl Code {
                               uses the parent.",
                 remedy: "Allow VRRP in the parent's zone, then add the VMAC to it. For IPv6, set `IPv6_rpfilter=loose` in \
                          /etc/firewalld/firewalld.conf, or `no` if firewalld lacks that value, and reload firewalld.",
+            },
+            Self::DirectorLoop => Definition {
+                name: "director-loop",
+                title: "two direct-routing load balancers are also the real servers",
+                explanation: "The backup balances the connections that the master forwards to it. Those that it sends back \
+                              loop between the two nodes and hang, although all health checks pass.",
+                remedy: "On both nodes, add `lvs_sync_daemon INTERFACE inst INSTANCE` to `global_defs`, reload, and set the \
+                         sysctl `net.ipv4.vs.backup_only=1`. The sysctl has no effect without the sync daemon. If the \
+                         backup has no virtual server, use `--allow director-loop`.",
             },
             Self::NotServed => Definition {
                 name: "not-served",

@@ -10,6 +10,7 @@ use vrrpd_model::units::{Family, IfIndex, IfName};
 use super::addresses::{Addresses, VipContext};
 use super::code::Code;
 use super::delivery::Delivery;
+use super::directors::Directors;
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{Destination, Endpoint, Plan};
 use super::report::{InstanceReport, Report, Unchecked};
@@ -220,6 +221,7 @@ impl<'a> Examination<'a> {
             report.explain_split_brain(vec![cause]);
         }
         self.diagnose_access(target, evidence, holds_vip, &mut report);
+        Directors { model: self.model, target, traffic, observation, interfaces, shell }.add_to(&mut report);
         report
     }
 

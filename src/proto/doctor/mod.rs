@@ -10,6 +10,7 @@ mod daemon;
 mod definition;
 mod delivery;
 mod difference;
+mod directors;
 mod examination;
 mod firewall;
 mod firewalld;

@@ -39,6 +39,8 @@ pub struct Observation {
     pub firewall: Firewall,
     /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
     pub forwarding: BTreeMap<Family, bool>,
+    /// `net.ipv4.vs.backup_only`; `None` if IPVS is not loaded.
+    pub ipvs_backup_only: Option<bool>,
     /// The `.network` file of each interface that systemd-networkd manages without `KeepConfiguration=`.
     pub networkd_files: BTreeMap<IfIndex, String>,
     /// The TCP and UDP sockets that wait for clients.

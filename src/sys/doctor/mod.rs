@@ -73,6 +73,7 @@ pub fn observe(
         }
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
+        observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");
         observation.listeners = listeners::read();
         observation.networkd_files = networkd::files_without_keep_configuration(interfaces);
     }
