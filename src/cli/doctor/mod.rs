@@ -7,6 +7,8 @@ mod migration;
 mod progress;
 mod running;
 #[cfg(test)]
+mod scenario_tests;
+#[cfg(test)]
 mod tests;
 mod text;
 

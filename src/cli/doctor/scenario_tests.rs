@@ -1,0 +1,390 @@
+//! The output of `vrrpd doctor` for ordinary failures, from captured packets and a status reply of the daemon.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use serde_json::{Value, json};
+use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr, WirePriority};
+use vrrpd_proto::doctor::{AdvertLog, Chain, Code, Hook, ProbeRound, TableFamily};
+use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
+use vrrpd_proto::track::{Link, LinkAddress};
+
+use super::*;
+use crate::cli::stream::Terminal;
+
+const LO: IfIndex = IfIndex::new(1).unwrap();
+const ETH0: IfIndex = IfIndex::new(2).unwrap();
+const OWN: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
+const VIP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 100));
+const GROUP: IpAddr = IpAddr::V4(Ipv4Addr::new(224, 0, 0, 18));
+const SINCE: &str = "2026-01-01T00:00:00Z";
+const WEB: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nadvert_int 1\n\
+                   virtual_ipaddress {\n192.0.2.100/24\n}\n}\n";
+const CHECK_FAILED: &str = "Health check haproxy failed: exited with status 1";
+const REPAIR_SERVICE: &str = "Repair the service that the `vrrp_script` checks.";
+
+fn model_of(configuration: &str) -> Model {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), configuration).unwrap();
+    read(&Request::offline(file.path())).for_start().unwrap()
+}
+
+/// Records three adverts of a master with this configuration.
+fn record(log: &mut AdvertLog, source: IpAddr, model: &Model) {
+    let settings = &model.instances[0];
+    let advert = Advert {
+        vrid: settings.vrid,
+        priority: WirePriority::from_byte(100),
+        interval: settings.advert_interval,
+        addresses: Addresses::new(Family::V4, [settings.addresses[0].prefix.address()]).unwrap(),
+    };
+    let mut bytes = Vec::new();
+    advert.encode(&Authentication::None, ChecksumForm::PseudoHeader, source, GROUP, &mut bytes);
+    for second in 0..3 {
+        log.record(Duration::from_secs(second), ETH0, &Datagram::new(source, GROUP, &bytes));
+    }
+}
+
+/// The node lb1, on which the command runs. It has a daemon once it has a verdict.
+struct Node {
+    model: Model,
+    interfaces: Interfaces,
+    observation: Observation,
+    probe: ProbeRound,
+    verdict: Option<Value>,
+    problems: Vec<Value>,
+}
+
+impl Node {
+    fn new(configuration: &str) -> Self {
+        let mut interfaces = Interfaces::default();
+        interfaces.insert(Link { loopback: true, ..Link::plain(LO, IfName::new("lo").unwrap()) });
+        interfaces.insert(Link::plain(ETH0, IfName::new("eth0").unwrap()));
+        let node = Self {
+            model: model_of(configuration),
+            interfaces,
+            observation: Observation { duration: Duration::from_secs(3), ..Observation::default() },
+            probe: ProbeRound::default(),
+            verdict: None,
+            problems: Vec::new(),
+        };
+        node.address(ETH0, OWN)
+    }
+
+    fn address(mut self, interface: IfIndex, address: IpAddr) -> Self {
+        self.interfaces.insert_address(LinkAddress {
+            interface,
+            address,
+            prefix_len: 24,
+            secondary: false,
+            tentative: false,
+        });
+        self
+    }
+
+    fn master(mut self) -> Self {
+        record(&mut self.observation.sent, OWN, &self.model);
+        self.probe.held_on.push(ETH0);
+        self.address(ETH0, VIP)
+    }
+
+    fn peer_is_master(mut self, configuration: &str) -> Self {
+        let model = model_of(configuration);
+        record(&mut self.observation.arrived, PEER, &model);
+        record(&mut self.observation.delivered, PEER, &model);
+        if model.instances[0].addresses[0].prefix.address() == VIP {
+            self.probe.answers.push(MacAddr([2, 0, 0, 0, 0, 2]));
+        }
+        self
+    }
+
+    fn verdict(mut self, verdict: &str, severity: &str, message: &str, remedy: Option<&str>) -> Self {
+        self.verdict = Some(json!({
+            "name": "web", "verdict": verdict, "severity": severity, "message": message, "remedy": remedy,
+        }));
+        self
+    }
+
+    fn problem(mut self, code: &str, severity: &str, cause: &str, remedy: &str) -> Self {
+        self.problems.push(json!({
+            "code": code, "severity": severity, "cause": cause, "remedy": remedy,
+            "object": {"kind": "instance", "name": "web"}, "affects": ["web"], "since": SINCE,
+        }));
+        self
+    }
+
+    fn split_brain(peer_configuration: &str) -> Self {
+        let remedy = "Run `vrrpd doctor` on each node.";
+        Self::new(WEB)
+            .master()
+            .peer_is_master(peer_configuration)
+            .verdict(
+                "split_brain",
+                "critical",
+                "web has a split brain: the VIP is on lb1 and lb2",
+                Some(remedy),
+            )
+            .problem("split_brain", "critical", "Split brain: 192.0.2.2 is also MASTER", remedy)
+    }
+
+    fn report(mut self) -> Report {
+        if let Some(verdict) = self.verdict {
+            let state = if self.probe.held_on.is_empty() { "backup" } else { "master" };
+            let reply = json!({
+                "schema": 1, "node": "lb1", "version": "", "vips": [verdict],
+                "health": {"verdict": "critical", "problems": self.problems},
+                "instances": [{
+                    "name": "web", "state": state, "since": SINCE, "reason": "", "vrid": 51, "family": "ipv4",
+                    "priority": 100, "configured_priority": 100, "preempt": true,
+                    "addresses": [], "faults": [], "weights": [],
+                }],
+            });
+            self.observation.daemon =
+                running::views(&self.model, serde_json::from_str(&reply.to_string()).unwrap());
+        }
+
+        let examination = Examination::new(&self.model, &self.interfaces, None);
+        for vip in examination.plan().vips {
+            self.observation.vips.insert(vip, vec![self.probe.clone(); 3]);
+        }
+        let shell = Shell { namespace: None, has_program: |_| false };
+        examination.diagnose(&self.observation, shell, shell)
+    }
+
+    fn output(self) -> String {
+        let report = self.report();
+        format!("{}exit status {}", text::render(&report, None, Terminal::default()), status(&report).code())
+    }
+}
+
+#[test]
+fn different_password() {
+    let cause = "Configuration mismatch: 192.0.2.2 has a different authentication type, password or key";
+    let node = Node::split_brain(WEB).problem(
+        "config_mismatch",
+        "critical",
+        cause,
+        "Use the same `authentication` on all nodes.",
+    );
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are affected by a split brain
+      cause: Configuration mismatch: 192.0.2.2 has a different authentication type, password or key
+      action: Use the same `authentication` on all nodes.
+      error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn different_interval() {
+    let cause = "Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`)";
+    let node = Node::split_brain(&WEB.replace("advert_int 1", "advert_int 2"))
+        .problem("config_mismatch", "critical", cause, "Use the same `advert_int` on all nodes.")
+        .problem("config_drift", "warning", "lb2 has another `advert_int`", "Run `vrrpd nodes`.");
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are affected by a split brain
+      cause: Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`)
+      action: Use the same `advert_int` on all nodes.
+      error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn different_vrid() {
+    let cause = "VRID mismatch: 192.0.2.2 advertises our VIP 192.0.2.100 with VRID 52 (ours is 51)";
+    let node = Node::split_brain(&WEB.replace("51", "52"))
+        .problem("vrid_mismatch", "critical", cause, "Use the same `virtual_router_id` on all nodes.")
+        .problem("no_standby", "warning", "web has no standby", "Run `vrrpd nodes`.");
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are affected by a split brain
+      cause: VRID mismatch: 192.0.2.2 advertises our VIP 192.0.2.100 with VRID 52 (ours is 51)
+      action: Use the same `virtual_router_id` on all nodes.
+      error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
+    Other routers on eth0: VRID 52 from 192.0.2.2 (VRRPv2, priority 100, 192.0.2.100)
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn different_vips() {
+    let remedy = "Give all nodes the same `virtual_ipaddress` and reload.";
+    let node = Node::new(WEB)
+        .peer_is_master(&WEB.replace(".100", ".101"))
+        .verdict("no_master", "critical", "web is on no node", Some(remedy))
+        .problem("config_mismatch", "critical", "192.0.2.2 has a different list of VIPs", remedy);
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are not served
+      error[vrid-collision]: 192.0.2.2 also uses VRID 51, for other addresses (192.0.2.101)
+        if it is a node of this cluster, give all nodes the same `virtual_ipaddress`; otherwise give one of the two clusters another `virtual_router_id`, on all its nodes
+    Other routers on eth0: VRID 51 from 192.0.2.2 (VRRPv2, priority 100, 192.0.2.101)
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn firewall_drops_adverts() {
+    let mut node = Node::split_brain(WEB).problem(
+        "adverts_blocked",
+        "critical",
+        "Adverts are dropped",
+        "Run `vrrpd doctor`.",
+    );
+    node.observation.delivered = AdvertLog::default();
+    node.observation.firewall.chains.push(Chain {
+        family: TableFamily::Inet,
+        table: "filter".to_owned(),
+        name: "input".to_owned(),
+        hook: Hook::Input,
+        drops: true,
+        has_rules: true,
+    });
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are affected by a split brain
+      error[adverts-dropped]: this host drops adverts from 192.0.2.2 (3 of 3)
+        chain `input` of table `inet filter` has policy drop
+        to keep the rule after a reboot, also add it to the rules that this host loads at boot
+        try: nft insert rule inet filter input meta l4proto vrrp accept
+      error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
+    2 errors, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn interface_down() {
+    let mut node = Node::new(WEB)
+        .verdict("unknown", "ok", "web has an unknown master: lb1 is in FAULT (interface eth0)", None)
+        .problem(
+            "interface_down",
+            "critical",
+            "Interface eth0 is down",
+            "Check the cable and the switch port.",
+        );
+    node.interfaces.insert(Link { up: false, ..Link::plain(ETH0, IfName::new("eth0").unwrap()) });
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): this node cannot observe whether clients are served
+      cause: Interface eth0 is down
+      action: Check the cable and the switch port.
+      not fully checked; see below
+    skipped: could not check instance web
+    0 errors, 0 warnings, 1 check skipped
+    exit status 3
+    ");
+}
+
+#[test]
+fn check_fails_on_one_node() {
+    let node = Node::new(WEB)
+        .peer_is_master(WEB)
+        .verdict("no_standby", "warning", "web has no standby: lb1 is in FAULT (check haproxy)", None)
+        .problem("check_failed", "critical", CHECK_FAILED, REPAIR_SERVICE);
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are served, but there is no standby
+      cause: Health check haproxy failed: exited with status 1
+      action: Repair the service that the `vrrp_script` checks.
+    0 errors, 0 warnings
+    exit status 0
+    ");
+}
+
+#[test]
+fn check_fails_on_all_nodes() {
+    let message = "web is on no node: lb1 is in FAULT (check haproxy); lb2 is in FAULT (check haproxy)";
+    let node = Node::new(WEB)
+        .verdict("no_master", "critical", message, Some("Repair what `vrrpd status` reports."))
+        .problem("check_failed", "critical", CHECK_FAILED, REPAIR_SERVICE);
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are not served
+      cause: Health check haproxy failed: exited with status 1
+      action: Repair the service that the `vrrp_script` checks.
+      error[not-served]: web is on no node: lb1 is in FAULT (check haproxy); lb2 is in FAULT (check haproxy)
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn weighted_check_fails_on_the_master() {
+    let message = "web is held by a failing node: check haproxy is failing on lb1";
+    let remedy = "Run `vrrpd switchover --release web` on lb1. Repair what `vrrpd status` reports on lb1.";
+    let cause = "Health check haproxy failed, which lowers the priority by 20: exited with status 1";
+    let node = Node::new(WEB).master().verdict("master_failing", "critical", message, Some(remedy)).problem(
+        "check_failed",
+        "warning",
+        cause,
+        REPAIR_SERVICE,
+    );
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are affected by a failure on the MASTER
+      cause: Health check haproxy failed, which lowers the priority by 20: exited with status 1
+      action: Repair the service that the `vrrp_script` checks.
+      error[not-served]: web is held by a failing node: check haproxy is failing on lb1
+        Run `vrrpd switchover --release web` on lb1. Repair what `vrrpd status` reports on lb1.
+    1 error, 0 warnings
+    exit status 2
+    ");
+}
+
+#[test]
+fn peer_stopped() {
+    let message = "web has no standby: lb2 is unknown (connection refused)";
+    let node = Node::new(WEB).master().verdict("no_standby", "warning", message, None).problem(
+        "no_standby",
+        "warning",
+        message,
+        "Run `vrrpd nodes`.",
+    );
+    insta::assert_snapshot!(node.output(), @r"
+    web (eth0, VRID 51, multicast): clients are served, but there is no standby
+      cause: web has no standby: lb2 is unknown (connection refused)
+      action: Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.
+    0 errors, 0 warnings
+    exit status 0
+    ");
+}
+
+#[test]
+fn without_a_daemon_the_adverts_reveal_a_mismatch() {
+    for (old, new, keyword) in [
+        ("51", "52", "`virtual_router_id`"),
+        ("advert_int 1", "advert_int 2", "`advert_int`"),
+        ("advert_int 1", "version 3", "`version`"),
+    ] {
+        let output = Node::new(WEB).master().peer_is_master(&WEB.replace(old, new)).output();
+        assert!(output.contains(keyword) && !output.contains("`vrrpd "), "{output}");
+    }
+}
+
+#[test]
+fn load_balancers_that_are_real_servers_are_reported_only_if_connections_loop() {
+    let plain = format!(
+        "{WEB}virtual_server 192.0.2.100 80 {{\nlb_algo rr\nlb_kind DR\nprotocol TCP\n\
+         real_server 192.0.2.1 80 {{\n}}\nreal_server 192.0.2.2 80 {{\n}}\n}}\n"
+    );
+    let synchronized = format!("global_defs {{\nlvs_sync_daemon eth0 inst web\n}}\n{plain}");
+    for (configuration, backup_only, loops) in [
+        (&plain, false, true),
+        (&plain, true, true),
+        (&synchronized, false, true),
+        (&synchronized, true, false),
+        (&plain.replace("lb_algo rr", "lb_algo sh"), false, false),
+        (&plain.replace("192.0.2.100 80", "fwmark 1"), false, false),
+        (&plain.replace(".1 80", ".11 80"), false, false),
+        (&plain.replace(".2 80", ".12 80"), false, false),
+    ] {
+        let mut node = Node::new(configuration).address(LO, VIP).peer_is_master(WEB);
+        node.observation.ipvs_backup_only = Some(backup_only);
+        let web = &node.report().instances[0];
+        assert_eq!(web.has_finding(Code::DirectorLoop), loops, "{backup_only} {configuration}");
+        assert!(web.notes.is_empty(), "{web:?}");
+    }
+
+    // A master receives no adverts, so the other real server may be any host.
+    let web = &Node::new(&plain).address(LO, VIP).master().report().instances[0];
+    assert!(web.findings.is_empty() && web.notes[0].contains("backup_only"), "{web:?}");
+}
