@@ -254,3 +254,16 @@ fn another_interface_needs_the_order_with_maintenance() {
         "{text}"
     );
 }
+
+#[test]
+fn an_edited_role_probe_that_fails_is_a_warning_only_on_the_node_with_the_role() {
+    let [old, new] = models(&PLAIN.replace("interval 1", "selects_role"), ":80;", ":81;");
+    for (state, warnings) in [(State::Fault, 0), (State::Master, 1)] {
+        let facts = Facts {
+            states: [("web".into(), state)].into(),
+            probes: [("check".into(), Err("refused".into()))].into(),
+            ..Facts::default()
+        };
+        assert_eq!(plan(&old, &new, &facts).impacts.len(), warnings, "{state}");
+    }
+}

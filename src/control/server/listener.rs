@@ -1,5 +1,6 @@
 //! Accepts connections to the read-only HTTP API and answers their requests. Slow or misbehaving clients cannot block others.
 
+use std::collections::HashSet;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -321,7 +322,8 @@ async fn wait(
             Ok(node) => node,
             Err(error) => return http::json(404, &error),
         };
-        let (satisfied, now) = (is_met(&node, condition), Instant::now());
+        let satisfied = is_met(&node, condition, &service.cache().role_faults());
+        let now = Instant::now();
         if satisfied || now >= until {
             return http::json(if satisfied { 200 } else { 408 }, &view(service, client, node));
         }
@@ -330,7 +332,7 @@ async fn wait(
     }
 }
 
-fn is_met(node: &Node, condition: WaitCondition) -> bool {
+fn is_met(node: &Node, condition: WaitCondition, role_faults: &HashSet<&str>) -> bool {
     // A hold that has no effect is no problem, and never ends.
     let mut problems = node.health.iter().flat_map(|health| &health.problems);
     let is_held = problems.any(|problem| problem.code == Code::SwitchoverHold.as_str());
@@ -338,7 +340,8 @@ fn is_met(node: &Node, condition: WaitCondition) -> bool {
         WaitCondition::State(state) => instance.state == state,
         WaitCondition::Served => instance.master.is_some(),
         WaitCondition::Settled => {
-            let is_ordinary = !is_held && instance.maintenance.is_none() && instance.state != "fault";
+            let is_faulty = instance.state == "fault" && !role_faults.contains(instance.name.as_str());
+            let is_ordinary = !is_held && instance.maintenance.is_none() && !is_faulty;
             instance.master.is_some() && is_ordinary && !instance.has_notify_scripts
         }
     })
@@ -362,7 +365,8 @@ mod tests {
             cache.set_statuses(vec![("web".into(), status, Vec::new())]);
             cache.set_problems(problems);
             let node = cache.node(Some("web")).unwrap();
-            ["served", "settled"].map(|name| is_met(&node, WaitCondition::from_name(name).unwrap()))
+            ["served", "settled"]
+                .map(|name| is_met(&node, WaitCondition::from_name(name).unwrap(), &cache.role_faults()))
         };
         let (peer, priority) = ([192, 0, 2, 2].into(), Priority::DEFAULT);
         let backup = || InstanceStatus { master: Some((peer, priority)), ..instance_status(State::Backup) };

@@ -206,6 +206,7 @@ fn a_fault_from_a_role_check_is_reported_as_normal_for_the_whole_sync_group() {
             ("web".into(), in_fault(Fault::File(file.into())), Vec::new()),
             ("db".into(), in_fault(Fault::SyncGroup("both".into())), Vec::new()),
         ]);
+        assert_eq!(cache.role_faults().len(), 2 * expected.len());
         for instance in cache.node_report().instances {
             assert_eq!((instance.failing.len(), &instance.role_checks), (1, &expected), "{}", instance.name);
         }

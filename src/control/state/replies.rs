@@ -15,6 +15,7 @@ use super::description::InstanceDescription;
 use super::history::MAX_CHANGES;
 use super::monitors;
 use super::node_report::node_report;
+use super::role_failures::RoleFailures;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, Instance, InstanceExplanation, Node,
@@ -125,6 +126,13 @@ impl StateCache {
         node_report(self, self.instances(), NodeSettings::default()).instances
     }
 
+    /// Returns the names of the instances that are in FAULT only because of checks with `selects_role`.
+    pub(crate) fn role_faults(&self) -> HashSet<&str> {
+        let roles = RoleFailures::new(self);
+        let in_fault = self.instances().filter(|(_, status)| roles.explain_fault(status));
+        in_fault.map(|(described, _)| described.name.as_str()).collect()
+    }
+
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
     pub fn node_views(&self) -> Vec<NodeView> {
         if self.nodes.is_enabled() { self.nodes.views(self.node_report()) } else { Vec::new() }
@@ -223,7 +231,7 @@ fn names_of<'a>(instances: &'a [Instance], servers: &'a [VirtualServer]) -> Hash
     names
 }
 
-/// The VIPs that get no traffic on this node, because it is BACKUP for them.
+/// The VIPs that get no traffic on this node, because it is BACKUP for them or has another role.
 struct IdleVips<'a> {
     vips: HashSet<&'a str>,
     is_backup_for_all: bool,
@@ -234,13 +242,15 @@ impl<'a> IdleVips<'a> {
         let mut backup = HashSet::new();
         let mut master = HashSet::new();
         let mut is_backup_for_all = true;
+        let roles = RoleFailures::new(cache);
         for (described, status) in cache.instances() {
-            match status.state {
-                State::Backup => backup.extend(described.vips()),
-                State::Master => master.extend(described.vips()),
-                State::Init | State::Fault => {}
+            let is_backup = status.state == State::Backup || roles.explain_fault(status);
+            if status.state == State::Master {
+                master.extend(described.vips());
+            } else if is_backup {
+                backup.extend(described.vips());
             }
-            is_backup_for_all &= status.state == State::Backup;
+            is_backup_for_all &= is_backup;
         }
         Self { vips: &backup - &master, is_backup_for_all }
     }

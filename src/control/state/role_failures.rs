@@ -38,6 +38,11 @@ impl<'a> RoleFailures<'a> {
         checks
     }
 
+    /// Whether an instance is in FAULT only because of role checks.
+    pub(super) fn explain_fault(&self, status: &InstanceStatus) -> bool {
+        !status.faults.is_empty() && status.faults.iter().all(|fault| !self.causes_of(fault).is_empty())
+    }
+
     /// Returns the role checks that cause `fault`.
     pub(super) fn causes_of(&self, fault: &Fault) -> BTreeSet<Failure> {
         let tracked = match fault {

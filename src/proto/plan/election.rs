@@ -32,6 +32,9 @@ pub(super) fn add<'a>(edit: &Edit<'a>, facts: &'a Facts, plan: &mut Plan) {
             peers: old.and_then(|old| facts.cluster.peers.get(&old.name)),
             is_regrouped: before.map(|group| &group.members) != after.map(|group| &group.members),
         };
+        if member.keeps_other_role(edit, facts) {
+            continue;
+        }
         match after {
             Some(group) => groups.entry(&group.name).or_default().push(member),
             None => of_unit(&[member], facts, plan),
@@ -82,6 +85,12 @@ impl Member<'_> {
 
     fn is(&self, state: State, facts: &Facts) -> bool {
         self.old.is_some_and(|old| facts.is(&old.name, state))
+    }
+
+    /// Whether the instance is in FAULT already, and a check with `selects_role` keeps it there.
+    fn keeps_other_role(&self, edit: &Edit<'_>, facts: &Facts) -> bool {
+        let Some(Failure::Check(check)) = &self.estimate.fault else { return false };
+        self.is(State::Fault, facts) && edit.new.model.role_checks.scripts.contains(check)
     }
 
     fn is_started_again(&self) -> bool {

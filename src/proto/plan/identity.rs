@@ -92,7 +92,11 @@ fn running_takeover<'a>(edit: &Edit<'a>, name: &str) -> Option<&'a VrrpTakeover>
 }
 
 /// Returns the rejection, unless all `affected` instances are in maintenance and their services have stopped.
-pub(super) fn rejection<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<PlanRejection> {
+pub(super) fn rejection<'a>(
+    edit: &Edit<'a>,
+    affected: &[Affected<'a>],
+    facts: &Facts,
+) -> Option<PlanRejection> {
     let message =
         missing_maintenance(edit, affected, facts).or_else(|| running_service(edit, affected, facts))?;
     Some(PlanRejection { code: RejectionCode::NeedsMaintenance, message })

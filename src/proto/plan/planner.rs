@@ -36,7 +36,9 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
         ..Plan::default()
     };
     for (name, result) in &facts.probes {
-        if let Err(reason) = result {
+        if let Err(reason) = result
+            && !new.role_checks.scripts.contains(name)
+        {
             plan.add_impact(ImpactKind::ProbeFails, name, format!("check {name} fails: {reason}"));
         }
     }
