@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, CommandFactory, FromArgMatches};
 use vrrpd_control::ControlCommand;
+use vrrpd_sys::log::Facility;
 
 use super::completion::{self, COMPLETE, Completion};
 use super::flags::{Flags, IGNORED_OPTIONS};
@@ -287,7 +288,7 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
     let lint_policy = LintPolicy::new(&flags.allow, &flags.deny).map_err(Outcome::failure)?;
     let options = Options { lint_policy, ..Options::new(name, flags, &mut warnings) };
     let has_bad_facility =
-        flags.log_facility.is_some() && warnings.iter().any(|line| line.contains("facility"));
+        flags.log_facility.as_deref().is_some_and(|arg| arg.to_str().and_then(Facility::named).is_none());
     warn_about_ignored_options(items, &mut warnings);
     let action = select_action(flags, &options, &mut warnings)?;
     let options = if action == Action::Run { options.with_absolute_paths() } else { options };

@@ -8,7 +8,7 @@ use vrrpd_model::config::TrackFile;
 use vrrpd_model::config::virtual_server::{
     Checker, FileCheck, HttpGet, HttpProtocol, MiscCheck, UdpCheck, Url,
 };
-use vrrpd_proto::balancer::{BalancerSnapshot, CheckSnapshot, Outcome, Target};
+use vrrpd_proto::balancer::{BalancerSnapshot, CheckFailure, CheckSnapshot, Outcome, ScriptEnd, Target};
 
 use super::page::Page;
 use super::values::{micros, on, precise_seconds, unix_time, weight, yes};
@@ -224,12 +224,10 @@ fn exit_status(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Passed { weight } => weight.map_or(0, |weight| weight + 2).to_string(),
         Outcome::CommandNotFound => "0".to_owned(),
-        Outcome::Failed(reason) => {
-            // The script's output follows the colon, and `umask` can make a dump readable by all users.
-            let reason = reason.reveal();
-            let end = reason.split_once(": ").map_or(reason, |(end, _)| end);
-            end.strip_prefix("exited with status ").unwrap_or(end).to_owned()
-        }
+        // The script's output is left out, because `umask` can make a dump readable by all users.
+        Outcome::Failed(CheckFailure::Script { end: ScriptEnd::Exited(status), .. }) => status.to_string(),
+        Outcome::Failed(CheckFailure::Script { end, .. }) => end.to_string(),
+        Outcome::Failed(CheckFailure::Network { reason, .. }) => reason.to_string(),
         Outcome::Unknown(reason) => reason.clone(),
     }
 }

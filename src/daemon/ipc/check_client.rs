@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Probe, Scheduling, TlsClient};
 use vrrpd_model::text::{Redacted, visible_within};
-use vrrpd_proto::balancer::{Outcome, ServerProbe};
+use vrrpd_proto::balancer::{CheckFailure, Outcome, ServerProbe, SmtpFault};
 use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TlsFiles, Vips};
 
 use crate::daemon::process::confinement::Confinement;
@@ -50,7 +50,7 @@ pub(crate) enum Job {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RunOutcome {
     Passed,
-    Failed(Redacted),
+    Failed(Redacted, Option<SmtpFault>),
     /// A local error prevented the run, so the state of the server is unknown.
     Unknown(String),
 }
@@ -65,7 +65,7 @@ impl RunOutcome {
         let sanitize = |reason: &str| visible_within(reason, limit - "...".len());
         match self {
             Self::Passed => Self::Passed,
-            Self::Failed(reason) => Self::Failed(reason.map(sanitize)),
+            Self::Failed(reason, smtp) => Self::Failed(reason.map(sanitize), smtp),
             Self::Unknown(reason) => Self::Unknown(sanitize(&reason)),
         }
     }
@@ -75,7 +75,7 @@ impl From<Outcome> for RunOutcome {
     fn from(outcome: Outcome) -> Self {
         match outcome {
             Outcome::Passed { .. } | Outcome::CommandNotFound => Self::Passed,
-            Outcome::Failed(reason) => Self::Failed(reason),
+            Outcome::Failed(failure) => Self::Failed(failure.reason(), failure.smtp_fault()),
             Outcome::Unknown(reason) => Self::Unknown(reason),
         }
     }
@@ -85,7 +85,7 @@ impl From<RunOutcome> for Outcome {
     fn from(outcome: RunOutcome) -> Self {
         match outcome {
             RunOutcome::Passed => Self::Passed { weight: None },
-            RunOutcome::Failed(reason) => Self::Failed(reason),
+            RunOutcome::Failed(reason, smtp) => Self::Failed(CheckFailure::Network { reason, smtp }),
             RunOutcome::Unknown(reason) => Self::Unknown(reason),
         }
     }

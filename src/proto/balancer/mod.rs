@@ -10,6 +10,7 @@ mod check_plan;
 mod dispatch;
 mod event;
 mod factory;
+mod failure;
 mod history;
 mod ipvs;
 mod mail_limiter;
@@ -34,6 +35,7 @@ pub use check::status::{CheckSnapshot, CheckStatus, LastResult};
 pub use check_plan::Timing;
 pub use dispatch::Balancer;
 pub use event::Event;
+pub use failure::{CheckFailure, ScriptEnd, SmtpFault};
 pub use history::{Cause, ServerState, ServerTransition};
 pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry, Traffic,

@@ -6,8 +6,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_model::config::virtual_server::{DnsType, HttpProtocol, Url};
-use vrrpd_model::text::Redacted;
 use vrrpd_model::units::IfName;
+
+use super::CheckFailure;
 
 /// Identifies a health check. An ID is not reused after a reload has removed its check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -108,8 +109,8 @@ pub enum Outcome {
     /// The shell could not run a command of a script without a `#!` line. keepalived counts this as a success, but it
     /// does not prove that the script works.
     CommandNotFound,
-    /// The real server failed the probe, with the reason for the log.
-    Failed(Redacted),
+    /// The real server failed the probe.
+    Failed(CheckFailure),
     /// A local error prevented the probe, so the state of the real server is unknown.
     Unknown(String),
 }

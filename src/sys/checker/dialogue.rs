@@ -34,6 +34,11 @@ pub(super) trait Dialogue {
 
     /// Names the input that a health check is waiting for, to complete the timeout message "no ... in 5 s".
     fn missing(&self) -> &'static str;
+
+    /// The error of the health check after `deadline` has passed.
+    fn timeout_error(&self, deadline: Deadline) -> ProbeError {
+        deadline.timeout_error(self.missing())
+    }
 }
 
 /// What a health check does next on its connection.
@@ -65,7 +70,7 @@ pub(super) async fn run_dialogue_on(
         loop {
             let step = Deadline::after(timeout);
             let length = match step.limit(exchange(stream, &output, &mut input)).await {
-                None => return Err(step.timeout_error(dialogue.missing())),
+                None => return Err(dialogue.timeout_error(step)),
                 Some(Err(error)) => return dialogue.aborted(ProbeError::Server(describe(&error))).await,
                 Some(Ok(0)) => return dialogue.closed().await,
                 Some(Ok(length)) => length,
@@ -81,7 +86,7 @@ pub(super) async fn run_dialogue_on(
             };
         }
     });
-    result.await.unwrap_or_else(|| Err(total.timeout_error(dialogue.missing())))
+    result.await.unwrap_or_else(|| Err(dialogue.timeout_error(total)))
 }
 
 async fn exchange(stream: &mut TcpStream, output: &[u8], input: &mut [u8]) -> io::Result<usize> {

@@ -22,8 +22,6 @@ const RECURSE: u8 = 0x01;
 const RESPONSE: u8 = 0x80;
 /// The DNS class `IN`.
 const INTERNET: u16 = 1;
-/// The start of the failure message for a response with an error code.
-pub(super) const ERROR_ANSWER: &str = "answered with";
 
 pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
@@ -76,9 +74,9 @@ pub(super) fn evaluate(id: u16, response: &[u8]) -> Option<Result<(), ProbeError
         3 => "NXDOMAIN",
         4 => "NOTIMP",
         5 => "REFUSED",
-        other => return Some(Err(ProbeError::Server(format!("{ERROR_ANSWER} error {other}")))),
+        other => return Some(Err(ProbeError::DnsResponse(format!("answered with error {other}")))),
     };
-    Some(Err(ProbeError::Server(format!("{ERROR_ANSWER} {error}"))))
+    Some(Err(ProbeError::DnsResponse(format!("answered with {error}"))))
 }
 
 fn number_of(kind: DnsType) -> u16 {

@@ -29,8 +29,14 @@ fn only_a_response_to_our_query_is_evaluated() {
     type Evaluation = Option<Result<(), ProbeError>>;
     let cases: [(&[u8], Evaluation); 7] = [
         (b"\x12\x34\x81\x80\0\x01\0\0\0\0\0\0", Some(Ok(()))),
-        (b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with SERVFAIL")))),
-        (b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0", Some(Err(ProbeError::server("answered with error 11")))),
+        (
+            b"\x12\x34\x81\x82\0\x01\0\0\0\0\0\0",
+            Some(Err(ProbeError::DnsResponse("answered with SERVFAIL".to_owned()))),
+        ),
+        (
+            b"\x12\x34\x81\x8b\0\x01\0\0\0\0\0\0",
+            Some(Err(ProbeError::DnsResponse("answered with error 11".to_owned()))),
+        ),
         (b"\x12\x35\x81\x80\0\x01\0\0\0\0\0\0", None),
         (b"\x12\x34\x01\x00\0\x01\0\0\0\0\0\0", None),
         (b"\x12\x34\x81\x80", None),

@@ -4,7 +4,7 @@ use std::io;
 
 use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
-use vrrpd_proto::balancer::Outcome;
+use vrrpd_proto::balancer::{CheckFailure, Outcome, ScriptEnd, SmtpFault};
 
 use super::tls::TlsError;
 
@@ -14,6 +14,12 @@ use super::tls::TlsError;
 pub(super) enum ProbeError {
     /// The real server, or the path to it, has failed.
     Server(String),
+    /// A DNS server has responded with an error code.
+    DnsResponse(String),
+    /// An SMTP server has accepted the connection, but has not sent the expected reply.
+    Smtp(String, SmtpFault),
+    /// A `MISC_CHECK` script has failed.
+    Script(ScriptEnd),
     /// A local error, which reveals nothing about the real server.
     Host(String),
     /// A local error that is likely to be temporary: the host is out of file descriptors, memory or threads.
@@ -47,7 +53,13 @@ impl ProbeError {
 impl From<ProbeError> for Outcome {
     fn from(failure: ProbeError) -> Self {
         match failure {
-            ProbeError::Server(message) | ProbeError::NoSource(message) => Self::Failed(message.into()),
+            ProbeError::Server(message)
+            | ProbeError::DnsResponse(message)
+            | ProbeError::NoSource(message) => Self::Failed(message.as_str().into()),
+            ProbeError::Smtp(message, fault) => {
+                Self::Failed(CheckFailure::Network { reason: message.into(), smtp: Some(fault) })
+            }
+            ProbeError::Script(end) => Self::Failed(end.into()),
             ProbeError::Host(message) | ProbeError::Shortage(message) => Self::Unknown(message),
         }
     }

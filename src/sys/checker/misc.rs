@@ -9,8 +9,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
-use vrrpd_model::text::{Redacted, Secret};
-use vrrpd_proto::balancer::Outcome;
+use vrrpd_model::text::Secret;
+use vrrpd_proto::balancer::{CheckFailure, Outcome, ScriptEnd};
 
 use super::deadline::Deadline;
 use super::error::ProbeError;
@@ -93,11 +93,10 @@ pub(super) async fn check(
         return Ok(Outcome::CommandNotFound);
     }
 
-    match (result, output) {
-        (Err(ProbeError::Server(why)), Some(output)) => {
-            Ok(Outcome::Failed(Redacted::with_detail(why, &output.into())))
-        }
-        (result, _) => result.map(|weight| Outcome::Passed { weight }),
+    match result {
+        Ok(weight) => Ok(Outcome::Passed { weight }),
+        Err(ProbeError::Script(end)) => Ok(Outcome::Failed(CheckFailure::Script { end, output })),
+        Err(error) => Err(error),
     }
 }
 
@@ -114,15 +113,16 @@ async fn wait(leader: &mut Leader, deadline: &Deadline, dynamic: bool) -> Result
     // after the grace period is killed.
     let status = tokio::time::timeout(GRACE, leader.ended()).await.ok().and_then(Result::ok);
     let status = status.filter(|status| status.code() != Some(TERMINATED));
-    status.and_then(|status| evaluate(status, dynamic).ok()).ok_or_else(|| deadline.timeout_error("exit"))
+    let timed_out = ProbeError::Script(ScriptEnd::TimedOut(deadline.timeout()));
+    status.and_then(|status| evaluate(status, dynamic).ok()).ok_or(timed_out)
 }
 
 fn evaluate(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, ProbeError> {
     match status.code() {
         Some(0) => Ok(None),
         Some(code @ 2..) if dynamic => Ok(u32::try_from(code - 2).ok()),
-        Some(code) => Err(ProbeError::Server(format!("exited with status {code}"))),
-        None => Err(ProbeError::Server(format!("killed by signal {}", status.signal().unwrap_or_default()))),
+        Some(code) => Err(ProbeError::Script(ScriptEnd::Exited(code))),
+        None => Err(ProbeError::Script(ScriptEnd::Killed(status.signal().unwrap_or_default()))),
     }
 }
 

@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{ProbeKind, ServerProbe};
 use super::*;
 use crate::checker::ProbeContext;
 use crate::checker::run_probe;
-use crate::checker::test_support::{LONG, PASSED, SHORT, failed, target};
+use crate::checker::test_support::{LONG, PASSED, SHORT, target};
 use crate::script::{own_account, write_executable};
 
 /// Writes a script, and returns a command that passes it `directory` as its argument.
@@ -19,6 +19,10 @@ fn program(directory: &Path, text: &str) -> Command {
     write_executable(&path, text);
     let argv = [&path, &directory.to_owned()].map(|path: &PathBuf| path.to_str().unwrap().to_owned());
     Command { argv: argv.to_vec(), account: Some(own_account()) }
+}
+
+fn failed(end: ScriptEnd) -> Outcome {
+    Outcome::Failed(end.into())
 }
 
 async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
@@ -31,14 +35,16 @@ async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
 async fn the_exit_status_is_the_verdict_or_the_weight() {
     let directory = TempDir::new().unwrap();
     let weight = |weight| Outcome::Passed { weight: Some(weight) };
-    let with_output = Redacted::with_detail("exited with status 3", &Secret::new("no route").into());
+    let with_output =
+        CheckFailure::Script { end: ScriptEnd::Exited(3), output: Some(Secret::new("no route")) };
+    assert_eq!(with_output.reason().reveal(), "exited with status 3: no route");
     let cases = [
         ("exit 0", PASSED, PASSED),
-        ("exit 1", failed("exited with status 1"), failed("exited with status 1")),
-        ("exit 2", failed("exited with status 2"), weight(0)),
+        ("exit 1", failed(ScriptEnd::Exited(1)), failed(ScriptEnd::Exited(1))),
+        ("exit 2", failed(ScriptEnd::Exited(2)), weight(0)),
         ("echo no route >&2; exit 3", Outcome::Failed(with_output), weight(1)),
-        ("exit 255", failed("exited with status 255"), weight(253)),
-        ("kill -9 $$", failed("killed by signal 9"), failed("killed by signal 9")),
+        ("exit 255", failed(ScriptEnd::Exited(255)), weight(253)),
+        ("kill -9 $$", failed(ScriptEnd::Killed(9)), failed(ScriptEnd::Killed(9))),
     ];
     for (text, plain, dynamic) in cases {
         let command = program(directory.path(), &format!("#!/bin/sh\n{text}\n"));
@@ -58,7 +64,7 @@ async fn a_missing_command_is_reported_for_a_script_without_a_header() {
 async fn script_is_terminated_on_timeout() {
     let directory = TempDir::new().unwrap();
     let command = program(directory.path(), "#!/bin/sh\nexec sleep 600\n");
-    assert_eq!(run(command, SHORT, false).await, failed("no exit in 1 s"));
+    assert_eq!(run(command, SHORT, false).await, failed(ScriptEnd::TimedOut(SHORT)));
 }
 
 #[tokio::test]

@@ -1,8 +1,9 @@
 //! `SMTP_CHECK`: reads the greeting, then sends `HELO` and `QUIT` (RFC 5321).
 
 use vrrpd_model::units::any_bytes::bytes_of;
-use vrrpd_proto::balancer::Target;
+use vrrpd_proto::balancer::{SmtpFault, Target};
 
+use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue};
 use super::error::{ProbeError, quoted};
 
@@ -48,7 +49,12 @@ impl<'p> Smtp<'p> {
         };
         if code_of(last) != Some(expected.as_bytes()) {
             let reply = quoted(last);
-            return Err(ProbeError::Server(format!("{reply} after {request}, expected {expected}")));
+            let fault = if self.step == Stage::Greeting {
+                SmtpFault::BadGreeting
+            } else {
+                SmtpFault::BadHeloResponse
+            };
+            return Err(ProbeError::Smtp(format!("{reply} after {request}, expected {expected}"), fault));
         }
         self.step = next;
         Ok(Step::Send(command))
@@ -99,7 +105,7 @@ impl Dialogue for Smtp<'_> {
     }
 
     async fn closed(&mut self) -> Result<(), ProbeError> {
-        Err(ProbeError::Server(format!("closed the connection without {}", self.missing())))
+        Err(ProbeError::Smtp(format!("closed the connection without {}", self.missing()), SmtpFault::Closed))
     }
 
     fn missing(&self) -> &'static str {
@@ -108,6 +114,10 @@ impl Dialogue for Smtp<'_> {
             Stage::Helo => "answer to HELO",
             Stage::Quit => "answer to QUIT",
         }
+    }
+
+    fn timeout_error(&self, deadline: Deadline) -> ProbeError {
+        ProbeError::Smtp(deadline.timeout_error(self.missing()).to_string(), SmtpFault::ReadTimeout)
     }
 }
 

@@ -1,10 +1,14 @@
 //! Tests of `SMTP_CHECK` with tables of replies and with a local server.
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use vrrpd_proto::balancer::{Outcome, ProbeKind};
+use vrrpd_proto::balancer::{CheckFailure, Outcome, ProbeKind};
 
 use super::*;
 use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server};
+
+fn fault(kind: SmtpFault, reason: &str) -> Outcome {
+    Outcome::Failed(CheckFailure::Network { reason: reason.into(), smtp: Some(kind) })
+}
 
 /// Runs an `SMTP_CHECK` against these server replies. Returns the commands that it sent, and its result.
 async fn feed_replies(replies: &[&str]) -> (String, Outcome) {
@@ -30,17 +34,29 @@ async fn last_line_of_a_reply_decides() {
         (&["220\r\n", "250\r\n", "500 what?\r\n"], quit, PASSED),
         (&["220-a\r\n220", "-b\r\n22", "0 c\r\n", "250-x\n250 y\n", "221 bye\n"], quit, PASSED),
         (&["220 x\r\n\r\nrest", "250 y\r\n", "221-bye\r\n"], quit, PASSED),
-        (&["554 go away\r\n"], "", failed("`554 go away` after the connection, expected 220")),
-        (&["2200 x\r\n"], "", failed("`2200 x` after the connection, expected 220")),
-        (&["220 x\r\n", "502 no\r\n"], helo, failed("`502 no` after HELO, expected 250")),
+        (
+            &["554 go away\r\n"],
+            "",
+            fault(SmtpFault::BadGreeting, "`554 go away` after the connection, expected 220"),
+        ),
+        (&["2200 x\r\n"], "", fault(SmtpFault::BadGreeting, "`2200 x` after the connection, expected 220")),
+        (
+            &["220 x\r\n", "502 no\r\n"],
+            helo,
+            fault(SmtpFault::BadHeloResponse, "`502 no` after HELO, expected 250"),
+        ),
         (
             &["SSH-2.0-OpenSSH_9.2\r\n"],
             "",
-            failed("`SSH-2.0-OpenSSH_9.2` after the connection, expected 220"),
+            fault(SmtpFault::BadGreeting, "`SSH-2.0-OpenSSH_9.2` after the connection, expected 220"),
         ),
-        (&[], "", failed("closed the connection without greeting")),
-        (&["220 x\r\n"], helo, failed("closed the connection without answer to HELO")),
-        (&["220 x\r\n", "250 y\r\n"], quit, failed("closed the connection without answer to QUIT")),
+        (&[], "", fault(SmtpFault::Closed, "closed the connection without greeting")),
+        (&["220 x\r\n"], helo, fault(SmtpFault::Closed, "closed the connection without answer to HELO")),
+        (
+            &["220 x\r\n", "250 y\r\n"],
+            quit,
+            fault(SmtpFault::Closed, "closed the connection without answer to QUIT"),
+        ),
         (&[&long], "", failed(&format!("a reply line is too long: `{}...`", &long[..60]))),
     ];
     for (replies, sent, want) in cases {
@@ -52,7 +68,7 @@ async fn last_line_of_a_reply_decides() {
 async fn smtp_server_passes_and_a_stalled_one_fails() {
     for (replies, want) in [
         (&["250 hello\r\n", "221 bye\r\n"][..], PASSED),
-        (&["250 hello\r\n"], failed("no answer to QUIT in 1 s")),
+        (&["250 hello\r\n"], fault(SmtpFault::ReadTimeout, "no answer to QUIT in 1 s")),
     ] {
         let (mut endpoint, _task) = server(move |stream| async move {
             let mut stream = BufReader::new(stream);
@@ -85,7 +101,7 @@ async fn an_endless_greeting_is_limited_to_ten_timeouts() {
     endpoint.timeout = SHORT;
     assert_eq!(
         run_probe_kind(&endpoint, ProbeKind::Smtp { helo_name: None }).await,
-        failed("no greeting in 10 s")
+        fault(SmtpFault::ReadTimeout, "no greeting in 10 s")
     );
     task.await.unwrap();
 }

@@ -5,6 +5,9 @@ use std::path::Path;
 
 use vrrpd_host::script::BadHeader;
 
+/// Starts the message for a program with an absolute path. The daemon recognizes a failed wrapper process by it.
+pub(super) const EXEC_FAILURE_MARKER: &str = "cannot execute /";
+
 /// Explains why `execve` has failed. The kernel reports a missing interpreter as if the script were missing.
 pub(super) fn exec_failure(program: &Path, error: &io::Error) -> String {
     let cause = match BadHeader::of(program).filter(BadHeader::prevents_execution) {

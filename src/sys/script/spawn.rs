@@ -12,7 +12,7 @@ use vrrpd_model::text::Secret;
 use super::ScriptPermission;
 use super::child::Child;
 use super::exec::{CANNOT_EXECUTE, Exec, Executed};
-use super::exec_failure::exec_failure;
+use super::exec_failure::{EXEC_FAILURE_MARKER, exec_failure};
 use super::exec_strings::ExecStrings;
 use super::group::Group;
 
@@ -89,7 +89,7 @@ impl Leader {
             // from that of the script.
             Executed::Fallback(Errno::EACCES) => {
                 self.child.exit_code() == Some(CANNOT_EXECUTE.into())
-                    && output.is_some_and(|output| output.reveal().starts_with("cannot execute /"))
+                    && output.is_some_and(|output| output.reveal().starts_with(EXEC_FAILURE_MARKER))
             }
             Executed::Command | Executed::Fallback(_) => false,
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{Event, Outcome};
+use vrrpd_proto::balancer::{CheckFailure, Event, Outcome, ScriptEnd, SmtpFault};
 use vrrpd_proto::bfd::SessionUpdate;
 
 use super::harness::Harness;
@@ -181,7 +181,7 @@ fn dynamic_weights_of_misc_checks_add_up() {
     harness.run(10);
     assert_eq!(weight(&harness), Some(0), "the weight is never negative");
     harness.log();
-    harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".into()));
+    harness.results.insert("/bin/a".to_owned(), Outcome::Failed(ScriptEnd::Exited(1).into()));
     harness.run(10);
     assert_eq!(weight(&harness), None);
     let log = harness.log();
@@ -402,21 +402,20 @@ fn without_nat_the_destination_has_the_virtual_port_and_checks_use_the_configure
 
 #[test]
 fn mails_about_smtp_checks_use_keepalived_s_wording() {
-    for (why, wording) in [
-        ("`500 no` after the connection, expected 220", "Bad greeting banner from"),
-        ("`500 no` after HELO, expected 250", "Bad HELO response from"),
-        ("closed the connection without greeting", "Read failure from"),
-        ("no greeting in 5 s", "Read timeout from"),
-        ("no answer to HELO in 5 s", "Read timeout from"),
-        ("no answer in 5 s", "Could not connect to"),
-        ("connection refused", "Could not connect to"),
+    for (smtp, wording) in [
+        (Some(SmtpFault::BadGreeting), "Bad greeting banner from"),
+        (Some(SmtpFault::BadHeloResponse), "Bad HELO response from"),
+        (Some(SmtpFault::Closed), "Read failure from"),
+        (Some(SmtpFault::ReadTimeout), "Read timeout from"),
+        (None, "Could not connect to"),
     ] {
         let mut harness = Harness::new(&server("", "smtp_alert yes\n SMTP_CHECK {\n retry 0\n }"));
-        harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(why.into()));
+        let failure = CheckFailure::Network { reason: "any reason".into(), smtp };
+        harness.results.insert("10.1.0.1:80".to_owned(), Outcome::Failed(failure));
         harness.run(20);
         let mail = format!("DOWN => CHECK failed on service : {wording} server [10.1.0.1]:80 <=");
         let actions = harness.actions();
-        assert!(actions.iter().any(|line| line.ends_with(&mail)), "{why}: {actions:#?}");
+        assert!(actions.iter().any(|line| line.ends_with(&mail)), "{smtp:?}: {actions:#?}");
     }
 }
 
@@ -428,7 +427,7 @@ fn misc_check_failures_are_logged_with_the_configured_retries() {
         if passes_first {
             harness.run(5);
         }
-        harness.results.insert("/bin/a".to_owned(), Outcome::Failed("exited with status 1".into()));
+        harness.results.insert("/bin/a".to_owned(), Outcome::Failed(ScriptEnd::Exited(1).into()));
         harness.run(60);
         let retries = |line: &String| {
             Some(line.split_once("[/bin/a] failed")?.1.strip_suffix(" (exited with status 1).")?.to_owned())

@@ -44,7 +44,7 @@ impl Executor {
                     match set.run(timeout).await {
                         Ok(()) => RunOutcome::Passed,
                         Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
-                        Err(failure) => RunOutcome::Failed(failure.into_text()),
+                        Err(failure) => RunOutcome::Failed(failure.into_text(), None),
                     }
                 });
             }

@@ -6,7 +6,7 @@ use vrrpd_model::config::Command;
 use super::status::keyword;
 use super::{Check, CheckResult};
 use crate::balancer::check_plan::Subject;
-use crate::balancer::{ProbeKind, ServerProbe};
+use crate::balancer::{CheckFailure, ProbeKind, ScriptEnd, ServerProbe, SmtpFault};
 
 /// The names, as used in the log, of the real and the virtual server that a health check belongs to.
 #[derive(Clone, Copy)]
@@ -40,7 +40,6 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             log_success(names, probe);
         }
         CheckResult::Failed { why, retries, was_up, is_first } if *is_first || *was_up => {
-            let why = why.reveal();
             if logs_all && *was_up && has_attempt_message(probe) {
                 log_attempt(names, check, probe, why);
             }
@@ -50,7 +49,6 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             log_failure(names, probe, why, retries);
         }
         CheckResult::Retrying(why) if logs_all => {
-            let why = why.reveal();
             log_attempt(names, check, probe, why);
             log_reason(names, probe, why);
         }
@@ -95,7 +93,7 @@ fn log_success(names: Names<'_>, probe: &ServerProbe) {
     }
 }
 
-fn log_failure(names: Names<'_>, probe: &ServerProbe, why: &str, retries: u32) {
+fn log_failure(names: Names<'_>, probe: &ServerProbe, why: &CheckFailure, retries: u32) {
     let Names { real, server } = names;
     let target = &probe.target;
     let after = if retries > 0 { format!(" after {retries} retries") } else { String::new() };
@@ -107,8 +105,10 @@ fn log_failure(names: Names<'_>, probe: &ServerProbe, why: &str, retries: u32) {
         ProbeKind::Tcp | ProbeKind::Udp { .. } | ProbeKind::Http(_) => {
             info!("{} on service {real} failed{after}.", kind(probe));
         }
-        ProbeKind::Dns { .. } => info!("DNS_CHECK ({real}) {why}{after}"),
-        ProbeKind::Smtp { .. } => info!("SMTP_CHECK {why}, server [{}]:{}", target.address, target.port),
+        ProbeKind::Dns { .. } => info!("DNS_CHECK ({real}) {}{after}", why.reason().reveal()),
+        ProbeKind::Smtp { .. } => {
+            info!("SMTP_CHECK {}, server [{}]:{}", why.reason().reveal(), target.address, target.port);
+        }
         ProbeKind::Misc { command, .. } => {
             let how = match retries {
                 0 => " with retry disabled".to_owned(),
@@ -121,17 +121,22 @@ fn log_failure(names: Names<'_>, probe: &ServerProbe, why: &str, retries: u32) {
 
 /// Logs a failed run of a `MISC_CHECK`. The text `retries` is inserted directly after "failed" or "timed
 /// out".
-fn log_program_failure(Names { real, server }: Names<'_>, command: &Command, why: &str, retries: &str) {
+fn log_program_failure(
+    Names { real, server }: Names<'_>,
+    command: &Command,
+    why: &CheckFailure,
+    retries: &str,
+) {
     let path = &command.argv[0];
-    // keepalived's line does not contain the script's output.
-    let (why, output) = why.split_once(": ").map_or((why, None), |(why, output)| (why, Some(output)));
-    if why.starts_with("exited") || why.starts_with("killed") {
-        info!("Misc check for [{real} VS {server}] by [{path}] failed{retries} ({why}).");
+    if let CheckFailure::Script { end: end @ (ScriptEnd::Exited(_) | ScriptEnd::Killed(_)), .. } = why {
+        info!("Misc check for [{real} VS {server}] by [{path}] failed{retries} ({end}).");
     } else {
         info!("Misc check for [{real} VS {server}] by [{path}] timed out{retries}.");
     }
-    if let Some(output) = output {
-        info!("Output of [{path}] for [{real} VS {server}]: {output}");
+
+    // keepalived's line does not contain the script's output.
+    if let CheckFailure::Script { output: Some(output), .. } = why {
+        info!("Output of [{path}] for [{real} VS {server}]: {}", output.reveal());
     }
 }
 
@@ -141,10 +146,11 @@ fn count_of_retries(count: u32) -> String {
 
 /// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
 /// reason.
-fn log_reason(names: Names<'_>, probe: &ServerProbe, why: &str) {
+fn log_reason(names: Names<'_>, probe: &ServerProbe, why: &CheckFailure) {
     // The other types include the reason in their message for a failed check.
     if has_attempt_message(probe) {
-        info!("Health check of real server {} for VS {} failed: {why}", names.real, names.server);
+        let Names { real, server } = names;
+        info!("Health check of real server {real} for VS {server} failed: {}", why.reason().reveal());
     }
 }
 
@@ -155,13 +161,13 @@ fn has_attempt_message(probe: &ServerProbe) -> bool {
 }
 
 /// Logs one failed health check probe, whether or not retries remain.
-fn log_attempt(names: Names<'_>, check: &Check, probe: &ServerProbe, why: &str) {
+fn log_attempt(names: Names<'_>, check: &Check, probe: &ServerProbe, why: &CheckFailure) {
     let Names { real, server } = names;
     match &probe.kind {
         ProbeKind::Tcp => info!("TCP connection to {real} failed."),
         ProbeKind::Ping => info!("ICMP connection to {real} of {server} failed."),
         ProbeKind::Udp { .. } => info!("UDP connection to {real} failed."),
-        ProbeKind::Http(_) => info!("{why}, server {real}."),
+        ProbeKind::Http(_) => info!("{}, server {real}.", why.reason().reveal()),
         ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } => log_failure(names, probe, why, 0),
         ProbeKind::Misc { command, .. } => {
             let limit = check.plan.timing.retry;
@@ -187,7 +193,7 @@ pub(in crate::balancer) fn alert(check: &Check, result: &CheckResult) -> Option<
 }
 
 /// Returns the one-line email body for a health check that has passed, or has failed for the reason `why`.
-fn mail(check: &Check, why: Option<&str>) -> String {
+fn mail(check: &Check, why: Option<&CheckFailure>) -> String {
     let probe = match &check.plan.subject {
         Subject::Probes { probes, .. } => &probes.first,
         Subject::File { path, .. } => return format!("=> FILE CHECK of {path} <="),
@@ -217,17 +223,13 @@ fn mail(check: &Check, why: Option<&str>) -> String {
 }
 
 /// Maps the reason for an `SMTP_CHECK` failure to keepalived's phrase.
-fn smtp_failure(why: &str) -> &'static str {
-    if why.contains(" after the connection, ") {
-        "Bad greeting banner from"
-    } else if why.contains(" after HELO, ") {
-        "Bad HELO response from"
-    } else if why.starts_with("closed the connection") {
-        "Read failure from"
-    } else if why.starts_with("no greeting in ") || why.starts_with("no answer to ") {
-        "Read timeout from"
-    } else {
-        "Could not connect to"
+fn smtp_failure(why: &CheckFailure) -> &'static str {
+    match why.smtp_fault() {
+        Some(SmtpFault::BadGreeting) => "Bad greeting banner from",
+        Some(SmtpFault::BadHeloResponse) => "Bad HELO response from",
+        Some(SmtpFault::Closed) => "Read failure from",
+        Some(SmtpFault::ReadTimeout) => "Read timeout from",
+        None => "Could not connect to",
     }
 }
 

@@ -10,7 +10,7 @@ use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
 use super::check_plan::{CheckPlan, Subject};
-use super::{Action, CheckId, Outcome, ProbeKind, ServerProbe};
+use super::{Action, CheckFailure, CheckId, Outcome, ProbeKind, ServerProbe};
 
 /// Upper bound for the amount that a `FILE_CHECK` adds to or subtracts from a weight.
 const MAX_WEIGHT_ADJUSTMENT: i64 = 1 << 32;
@@ -39,7 +39,7 @@ pub(super) enum CheckResult {
         is_first: bool,
     },
     /// The probe has failed, but the health check has retries left.
-    Retrying(Redacted),
+    Retrying(CheckFailure),
     /// The probe has failed, but the health check has never succeeded and its failures are ignored until it
     /// does.
     Ignored {
@@ -48,7 +48,7 @@ pub(super) enum CheckResult {
     },
     /// The probe has failed and no retries are left, so the health check is down.
     Failed {
-        why: Redacted,
+        why: CheckFailure,
         /// Number of retries before the failure took effect.
         retries: u32,
         was_up: bool,
@@ -233,7 +233,7 @@ impl Check {
             Outcome::Passed { weight } => self.passed(weight),
             Outcome::CommandNotFound if self.is_unproven => self.ignore("command not found".into()),
             Outcome::CommandNotFound => self.passed(None),
-            Outcome::Failed(why) if self.is_unproven => self.ignore(why),
+            Outcome::Failed(why) if self.is_unproven => self.ignore(why.reason()),
             Outcome::Failed(why) => self.failed(why),
             Outcome::Unknown(why) => {
                 let is_repeated = before.as_deref() == Some(&*why);
@@ -281,7 +281,7 @@ impl Check {
         CheckResult::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }
 
-    fn failed(&mut self, why: Redacted) -> (Duration, CheckResult) {
+    fn failed(&mut self, why: CheckFailure) -> (Duration, CheckResult) {
         let Some(probe) = self.plan.first_probe() else {
             return (self.plan.timing.delay_loop, self.mark_down(why, 0));
         };
@@ -303,7 +303,7 @@ impl Check {
         (pause, self.mark_down(why, retries))
     }
 
-    fn mark_down(&mut self, why: Redacted, retries: u32) -> CheckResult {
+    fn mark_down(&mut self, why: CheckFailure, retries: u32) -> CheckResult {
         let is_first = !std::mem::replace(&mut self.has_result, true);
         self.is_provisional = false;
         self.weight_effect = WeightEffect::Nothing;

@@ -134,7 +134,7 @@ fn reason(probe: &ServerProbe, outcome: &Outcome) -> Redacted {
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => {
             "the script cannot be run; see the log for the reason".into()
         }
-        (Outcome::Failed(why), _) => why.map(shortened),
+        (Outcome::Failed(why), _) => why.reason().map(shortened),
         (Outcome::Unknown(why), _) => shortened(why).into(),
     }
 }

@@ -9,7 +9,6 @@ use vrrpd_model::config::{HttpProbe, Probe};
 use vrrpd_model::text::Redacted;
 
 use crate::checker::deadline::Deadline;
-use crate::checker::dns::ERROR_ANSWER;
 use crate::checker::error::ProbeError;
 use crate::checker::http::TextSearch;
 use crate::checker::tls::TlsError;
@@ -95,8 +94,7 @@ impl Cause {
     /// A resolver that has only the address of a name rejects other queries, or forwards them and may get no answer.
     fn may_depend_on_dns_type(&self) -> bool {
         match self {
-            Self::Timeout { .. } => true,
-            Self::Error(ProbeError::Server(message)) => message.starts_with(ERROR_ANSWER),
+            Self::Timeout { .. } | Self::Error(ProbeError::DnsResponse(_)) => true,
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.may_depend_on_dns_type()),
             Self::Error(_) | Self::Status(_) | Self::TextMissing { .. } => false,
         }
@@ -161,14 +159,14 @@ mod tests {
         let endpoint = || ProbeEndpoint { host: ProbeHost::Localhost, port: 80 };
         let url = |status| Probe::Http(HttpProbe { status, ..http(endpoint()) });
         let dns = |kind| Probe::Dns(DnsProbe { endpoint: endpoint(), name: None, kind });
-        let error = |message| Cause::Error(ProbeError::server(message));
+        let refusal = || Cause::Error(ProbeError::DnsResponse("answered with REFUSED".to_owned()));
         for (probe, cause, option) in [
             (url(200..=299), Cause::Status(301), Some("status 200-399")),
             (url(200..=299), Cause::Status(503), None),
             (url(204..=204), Cause::Status(301), None),
-            (dns(DnsType::Soa), error("answered with REFUSED"), Some("A")),
-            (dns(DnsType::Soa), error("connection refused"), None),
-            (dns(DnsType::A), error("answered with REFUSED"), None),
+            (dns(DnsType::Soa), refusal(), Some("A")),
+            (dns(DnsType::Soa), Cause::Error(ProbeError::server("connection refused")), None),
+            (dns(DnsType::A), refusal(), None),
         ] {
             assert_eq!(ProbeFailure::new(&probe, &cause).to_string().split('`').nth(1), option);
         }

@@ -55,7 +55,10 @@ async fn client_certificate_is_presented() {
     };
     assert_eq!(show(&own).await, PASSED);
     let refused = show(&TlsClient::default()).await;
-    assert!(matches!(&refused, Outcome::Failed(why) if why.contains("certificate required")), "{refused:?}");
+    assert!(
+        matches!(&refused, Outcome::Failed(why) if why.reason().contains("certificate required")),
+        "{refused:?}"
+    );
     let mut openssl = Program::new("openssl");
     let lock = "rsa -aes256 -passout pass:secret -in key -out locked";
     let locked = openssl.args(lock.split(' ')).current_dir(&server.directory).stderr(Stdio::null()).status();

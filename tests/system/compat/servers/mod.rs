@@ -115,7 +115,7 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
     }
     assert!(peak_memory() < 300 * 1024, "{} KiB", peak_memory());
     let outcome = probe(plain, page(Some("a.example"), true, Url::default())).await;
-    assert!(matches!(&outcome, Outcome::Failed(why) if why.starts_with("TLS: ")), "{outcome:?}");
+    assert!(matches!(&outcome, Outcome::Failed(why) if why.reason().starts_with("TLS: ")), "{outcome:?}");
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn opensmtpd_greets() {
     // An HTTP check of a mail server fails.
     let outcome = probe(port, page(None, false, Url::default())).await;
     assert!(
-        matches!(&outcome, Outcome::Failed(why) if why.starts_with("the response is not HTTP: `220 ")),
+        matches!(&outcome, Outcome::Failed(why) if why.reason().starts_with("the response is not HTTP: `220 ")),
         "{outcome:?}"
     );
 }
@@ -151,7 +151,10 @@ async fn nsd_answers_for_its_zone_alone() {
     assert_eq!(probe(port, query(DnsType::Soa, "example")).await, PASSED);
     for (name, rcode) in [("none.example", "NXDOMAIN"), ("elsewhere.test", "REFUSED")] {
         let outcome = probe(port, query(DnsType::A, name)).await;
-        assert!(matches!(&outcome, Outcome::Failed(why) if why.contains(rcode)), "{name}: {outcome:?}");
+        assert!(
+            matches!(&outcome, Outcome::Failed(why) if why.reason().contains(rcode)),
+            "{name}: {outcome:?}"
+        );
     }
 }
 

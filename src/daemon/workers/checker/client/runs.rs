@@ -147,8 +147,10 @@ mod tests {
     fn a_reason_is_escaped_and_truncated() {
         let (mut runs, [id]) = queued::<1>();
         runs.take_requests(NOW);
-        let report = runs.finish((id, RunOutcome::Failed("\n".repeat(10_000).into())));
-        let Some((_, RunOutcome::Failed(reason))) = report else { unreachable!("the run was in progress") };
+        let report = runs.finish((id, RunOutcome::Failed("\n".repeat(10_000).into(), None)));
+        let Some((_, RunOutcome::Failed(reason, _))) = report else {
+            unreachable!("the run was in progress")
+        };
         assert!(reason.starts_with("\\x0a") && reason.len() <= ProbeFailure::MAX_LEN, "{reason}");
     }
 

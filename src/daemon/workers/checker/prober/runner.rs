@@ -150,7 +150,7 @@ impl Runner {
         let now = kernel::now();
         let cause = match outcome {
             RunOutcome::Passed => None,
-            RunOutcome::Failed(cause) => Some(cause),
+            RunOutcome::Failed(cause, _) => Some(cause),
             RunOutcome::Unknown(shortage) => {
                 if let Some(suppressed) = self.shortage_log.admit(now, &()) {
                     warn!("Cannot run a probe, retrying: {shortage}{suppressed}");
