@@ -262,7 +262,9 @@ impl Backlog {
             self.shrink_if_empty();
             return None;
         };
-        let Some(Step { slice, is_last }) = job.work.next_step(job.owner) else { return self.pop_single() };
+        let Some(Step { slice, is_last }) = job.work.step_if_batched(job.owner) else {
+            return self.pop_single();
+        };
 
         let must_announce =
             matches!(slice, Slice::Add(..)) && matches!(job.work, Work::Add { first_round: Some(_), .. });

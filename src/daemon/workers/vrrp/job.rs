@@ -108,7 +108,7 @@ impl Work {
     }
 
     /// Takes the next slice of a job of `owner`. Returns `None` for [`Self::Single`], which is not divided.
-    pub(super) fn next_step(&mut self, owner: OwnerId) -> Option<Step> {
+    pub(super) fn step_if_batched(&mut self, owner: OwnerId) -> Option<Step> {
         let step = match self {
             Self::Single(_) => return None,
             Self::Add { addresses, first_round } => {
@@ -268,7 +268,10 @@ impl<'a> Released<'a> {
                 cancel_additions(released, addresses, first_round.as_mut())
             }
             (Self::Addresses(released), Work::Announce { addresses, .. }) => {
-                addresses.retain(|_, announcement| !released.contains(&key_of(announcement)));
+                // `retain` allocates, and most queued announcements are for other addresses.
+                if addresses.items.iter().any(|announcement| released.contains(&key_of(announcement))) {
+                    addresses.retain(|_, announcement| !released.contains(&key_of(announcement)));
+                }
                 !addresses.items.is_empty()
             }
             (Self::Routing(released), Work::AddRouting(routing)) => {

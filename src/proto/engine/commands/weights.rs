@@ -24,23 +24,19 @@ pub(super) fn degraded_priorities(settings: &VrrpInstance) -> DegradedPriorities
     DegradedPriorities::new(settings.priority, Priority::clamped(floor), u8::try_from(sum).unwrap_or(u8::MAX))
 }
 
-fn check_weights(settings: &VrrpInstance) -> Vec<i64> {
-    let mut weights = Vec::new();
-    for file in &settings.track_files {
-        if effect_of_file(1, file.weight, file.reverse) != Effect::Fault {
-            weights.push(signed(file.weight, file.reverse));
-        }
-    }
-    for script in &settings.track_scripts {
-        weights.push(signed(script.weight, script.reverse));
-    }
-    for interface in &settings.track_interfaces {
-        weights.push(signed(interface.weight, interface.reverse));
-    }
-    for tracked in settings.track_processes.iter().chain(&settings.track_bfds) {
-        weights.push(signed(tracked.weight, tracked.reverse));
-    }
-    weights
+/// Returns an iterator, because the advert path must not allocate.
+fn check_weights(settings: &VrrpInstance) -> impl Iterator<Item = i64> {
+    let files = settings
+        .track_files
+        .iter()
+        .filter(|file| effect_of_file(1, file.weight, file.reverse) != Effect::Fault)
+        .map(|file| signed(file.weight, file.reverse));
+    let scripts = settings.track_scripts.iter().map(|script| signed(script.weight, script.reverse));
+    let interfaces = settings.track_interfaces.iter().map(|link| signed(link.weight, link.reverse));
+    let processes = settings.track_processes.iter().map(|process| signed(process.weight, process.reverse));
+    let sessions = settings.track_bfds.iter().map(|session| signed(session.weight, session.reverse));
+
+    files.chain(scripts).chain(interfaces).chain(processes).chain(sessions)
 }
 
 fn signed(weight: Weight, reverse: bool) -> i64 {
