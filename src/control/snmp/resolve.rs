@@ -27,7 +27,7 @@ pub(super) fn resolve(cache: &StateCache, variable: &Variable) -> Option<Value> 
         Variable::Source(index, as_bytes) => address(instance(index)?.status.source, as_bytes),
         Variable::Since(index) => ticks(instance(index)?.start_time()),
         Variable::UpTime(index) => ticks(instance(index)?.uptime()),
-        Variable::MasterReason(index) => instance(index)?.master_reason(),
+        Variable::MasterReason(index) => instance(index)?.current_master_reason(),
         Variable::LastError(index) => most_frequent_error(&instance(index)?.status.counters),
         Variable::Counted(index, statistic, form) => form.of(statistic.of(&instance(index)?.status.counters)),
         Variable::Total(statistic, form) => {
@@ -77,7 +77,7 @@ impl<'a> ReportedInstance<'a> {
     }
 
     /// Returns why the instance became MASTER, or `notMaster`.
-    fn master_reason(&self) -> Value {
+    fn current_master_reason(&self) -> Value {
         match self.state() {
             Some(State::Master) => master_reason(self.status.reason),
             _ => Value::Integer(0),

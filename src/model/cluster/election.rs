@@ -66,7 +66,7 @@ fn weight_too_small(
         Some(range) => range.max,
         None => backup.instance.priority.get(),
     };
-    // A backup does not preempt a master with its own priority.
+    // The master can fall below the backup, which then preempts it. An equal priority would not be enough.
     if master_range.min < backup_max {
         return None;
     }

@@ -11,8 +11,8 @@ pub(super) fn share_strict_lease(first: &InstanceSettings, second: &InstanceSett
 
 /// Finds the instances of one virtual router that do not use the same etcd lease as the others.
 pub(super) fn compare(nodes: &[Node<'_>], members: &[NodeInstance<'_>], found: &mut Vec<Inconsistency>) {
-    let Some(leased) = members.iter().find(|member| member.instance.lease.is_some()) else { return };
-    let Some(LeaseSettings { name: expected, .. }) = &leased.instance.lease else { return };
+    let first_lease = members.iter().find_map(|member| Some((member, member.instance.lease.as_ref()?)));
+    let Some((leased, LeaseSettings { name: expected, .. })) = first_lease else { return };
 
     for &member in members {
         let node = nodes[member.node].name;

@@ -50,6 +50,7 @@ fn best_match(
     let mut best_affinity = None;
     for &position in candidates {
         let affinity = routers[position].affinity(instance);
+        // `None` is less than every `Some`, so a candidate without an affinity never wins.
         if affinity > best_affinity {
             best = Some(position);
             best_affinity = affinity;

@@ -110,8 +110,9 @@ fn compare_server(
 
 /// Checks that the nodes that have an IPVS sync daemon receive each other's connections.
 pub(super) fn compare_sync_daemons(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let Some(first) = nodes.iter().position(|node| node.settings.sync_daemon.is_some()) else { return };
-    let Some(expected) = nodes[first].settings.sync_daemon else { return };
+    let first_daemon =
+        nodes.iter().enumerate().find_map(|(index, node)| Some((index, node.settings.sync_daemon?)));
+    let Some((first, expected)) = first_daemon else { return };
 
     for (node, Node { name, settings }) in nodes.iter().enumerate().skip(first + 1) {
         let Some(daemon) = settings.sync_daemon else { continue };

@@ -105,10 +105,10 @@ pub(super) fn rejection<'a>(
 /// Returns an error message if some `affected` instances are not in maintenance.
 fn missing_maintenance<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<String> {
     let in_service: Vec<_> =
-        affected.iter().filter(|instance| !facts.maintenance.contains(&instance.running.name)).collect();
+        affected.iter().filter(|affected| !facts.maintenance.contains(&affected.running.name)).collect();
     let reason = &in_service.first()?.reason;
     let units: BTreeSet<&str> =
-        in_service.iter().map(|instance| edit.old.unit_of(instance.running)).collect();
+        in_service.iter().map(|affected| edit.old.unit_of(affected.running)).collect();
 
     Some(format!(
         "the edit {reason}, which could run a service on two nodes or get a node fenced unless {} is in maintenance; \

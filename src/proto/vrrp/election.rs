@@ -369,8 +369,8 @@ impl Election {
     /// Returns the reason for becoming MASTER as text for the log.
     fn describe_claim(&self) -> String {
         let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
-        let last_master = self.master.map(|master| master.address);
-        match (backup.wait, last_master) {
+        let master_address = self.master.map(|master| master.address);
+        match (backup.wait, master_address) {
             (Wait::Skew, Some(from)) => format!("{from} stepped down"),
             (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "no other node took over".to_owned(),
             (_, Some(from)) => {
@@ -393,9 +393,9 @@ impl Election {
             return Reason::Group;
         }
 
-        let last_master = self.master.map(|master| master.address);
+        let master_address = self.master.map(|master| master.address);
         if backup.wait == Wait::Skew
-            && let Some(from) = last_master
+            && let Some(from) = master_address
         {
             Reason::Release(from)
         } else if backup.wait == Wait::OwnInterval {
@@ -403,7 +403,7 @@ impl Election {
         } else if let Some(lower) = backup.lower_master {
             Reason::Preempted(lower.address, lower.priority)
         } else {
-            Reason::MasterDown(now.since(backup.since), last_master)
+            Reason::MasterDown(now.since(backup.since), master_address)
         }
     }
 }
@@ -715,7 +715,7 @@ impl Election {
 
     fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        self.phase = Phase::Fault(self.watch(self.advertising_peer(), now, self.master_interval));
+        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master_interval));
         self.reason = Reason::Fault;
         self.master = None;
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
@@ -1463,12 +1463,8 @@ impl Election {
         self.master
     }
 
-    /// Returns the address and priority of the peer that currently advertises as master, unless it has sent priority 0.
-    pub fn active_master(&self) -> Option<(IpAddr, Priority)> {
-        self.advertising_peer().map(Into::into)
-    }
-
-    fn advertising_peer(&self) -> Option<Peer> {
+    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
+    pub fn active_master(&self) -> Option<Peer> {
         let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
         self.master().or_else(|| self.preempted_master())
     }
@@ -1499,7 +1495,7 @@ impl Election {
             }
             Phase::Backup(backup) => {
                 let since = backup.silent_since.unwrap_or(backup.since);
-                self.watch(self.advertising_peer(), since, self.master_interval).at(now)
+                self.watch(self.active_master(), since, self.master_interval).at(now)
             }
             Phase::Master(_) | Phase::Leaving(_) => Adverts::Absent,
         }

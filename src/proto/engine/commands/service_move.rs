@@ -12,7 +12,7 @@ use vrrpd_model::units::Instant;
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
-use crate::vrrp::AdminState;
+use crate::vrrp::{AdminState, Peer};
 
 /// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
@@ -169,7 +169,7 @@ impl ServiceMove {
         let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
         let master = instance.election().active_master();
         let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
-        let change = watch.observe(master.map(|(address, _)| address));
+        let change = watch.observe(master.map(|peer| peer.address));
         let abort = watch.last_failed().map_or(Abort::NoPeer, Abort::PeerFailed);
         if unit.is_master() {
             self.undo(now, unit, abort);
@@ -191,7 +191,8 @@ impl ServiceMove {
         // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
         let is_stalled = !watch.has_announcement() && expects_announcement(unit);
         let is_late = now >= self.until;
-        let Some((peer, priority)) = master.filter(|_| change != Some(PeerChange::Exhausted)) else {
+        let Some(Peer { address: peer, priority }) = master.filter(|_| change != Some(PeerChange::Exhausted))
+        else {
             if master.is_none() && !is_late {
                 return None;
             }
@@ -213,7 +214,7 @@ impl ServiceMove {
         Some(if is_stalled {
             TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {
-            TargetOutcome::HandedOver(master, now.since(self.since), failback)
+            TargetOutcome::HandedOver(Some((peer, priority)), now.since(self.since), failback)
         } else {
             TargetOutcome::Unconfirmed {
                 peer,

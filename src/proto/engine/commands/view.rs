@@ -123,7 +123,9 @@ impl<'a> Unit<'a> {
             let (address, priority) = match instance.election().switchover_role() {
                 SwitchoverRole::Refused(address, priority) => (address, priority),
                 SwitchoverRole::Leaving { refuses, .. } => {
-                    instance.election().active_master().filter(|(_, priority)| refuses.contains(*priority))?
+                    let master =
+                        instance.election().active_master().filter(|peer| refuses.contains(peer.priority))?;
+                    (master.address, master.priority)
                 }
                 SwitchoverRole::Idle | SwitchoverRole::Reclaiming => return None,
             };

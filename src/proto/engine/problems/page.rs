@@ -232,7 +232,7 @@ fn endangers_master(problem: &Problem) -> bool {
 fn would_preempt(instance: &Instance) -> bool {
     let election = instance.election();
     instance.settings().preemption != Preemption::Never
-        && election.active_master().is_some_and(|(_, priority)| priority < election.priority())
+        && election.active_master().is_some_and(|master| master.priority < election.priority())
 }
 
 const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next restart of vrrpd. It is ignored only \

@@ -714,24 +714,18 @@ impl TakeoverEntry {
 
 /// Returns the state of this node's lease and services, on which fencing depends.
 fn node_state(lease: &Lease, services: &Takeover, node: &str, view: &dyn InstanceView) -> NodeState {
-    let mut state = NodeState {
-        lease: None,
-        has_unconfirmed_lease: false,
-        is_clean: services.is_clean(),
-        failed_stop: None,
+    let (confirmed_lease, has_unconfirmed_lease) = match lease.resume_state() {
+        Some((id, Some(_valid_until))) => (Some(id), false),
+        Some((_, None)) => (None, true),
+        None => (None, false),
+    };
+    let failed_stop = if services.has_failed_stop() {
+        Some(unique_lease_id("stop", &services.settings().name, node, view.unix_time()))
+    } else {
+        None
     };
 
-    if let Some((id, valid_until)) = lease.resume_state() {
-        if valid_until.is_some() {
-            state.lease = Some(id);
-        } else {
-            state.has_unconfirmed_lease = true;
-        }
-    }
-    if services.has_failed_stop() {
-        state.failed_stop = Some(unique_lease_id("stop", &services.settings().name, node, view.unix_time()));
-    }
-    state
+    NodeState { lease: confirmed_lease, has_unconfirmed_lease, is_clean: services.is_clean(), failed_stop }
 }
 
 /// Whether a fault, maintenance mode or a forced command requires the instance to leave MASTER.

@@ -20,12 +20,12 @@ const ADD_X: u32 = libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X;
 const IF_EQUAL_X: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X;
 
 /// Length of an IPv4 header without options.
-const HEADER: u32 = 20;
+const IPV4_HEADER_LEN: u32 = 20;
 /// Length of the longest advert (20 addresses) whose checksum the socket filter verifies. There is a limit because
 /// classic BPF has no loops, and a conditional jump spans at most 255 instructions.
-const LONGEST: u32 = 96;
+const MAX_VERIFIED_LEN: u32 = 96;
 /// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
-const ONES: u32 = 0xffff;
+const CHECKSUM_MODULUS: u32 = 0xffff;
 
 /// Builds the filter for a receive socket. With `only`, it passes just the packets for those VRIDs and drops
 /// wrong checksums.
@@ -74,7 +74,7 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
     let check = drop_wrong_sum();
 
     let mut program = vec![step(JUMP, distance_over(&check).into())];
-    for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
+    for at in (IPV4_HEADER_LEN..IPV4_HEADER_LEN + MAX_VERIFIED_LEN).step_by(4).rev() {
         let ends_here = [step(LOAD_LENGTH, 0), operation(IF_EQUAL, distance_over(&program), 0, at + 4)];
         program.splice(..0, add_word(at).into_iter().chain(ends_here));
     }
@@ -82,14 +82,14 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
     program.extend(check);
 
     let length_matches = [
-        step(LOAD_X, HEADER + 8),
+        step(LOAD_X, IPV4_HEADER_LEN + 8),
         // A VRRPv2 advert has 8 trailing bytes of authentication data.
-        step(LOAD_BYTE, HEADER),
+        step(LOAD_BYTE, IPV4_HEADER_LEN),
         step(SHIFT_RIGHT, 4),
         operation(IF_EQUAL, 0, 1, 2),
-        step(LOAD_X, HEADER + 16),
+        step(LOAD_X, IPV4_HEADER_LEN + 16),
         // Add 4 bytes per address.
-        step(LOAD_BYTE, HEADER + 3),
+        step(LOAD_BYTE, IPV4_HEADER_LEN + 3),
         step(MULTIPLY, 4),
         step(ADD_X, 0),
         step(COPY_TO_X, 0),
@@ -111,7 +111,7 @@ fn drop_wrong_sum() -> Vec<SockFilter> {
     with_pseudo_header.extend(add_word(16));
     with_pseudo_header.extend([
         step(LOAD_LENGTH, 0),
-        step(ADD, VRRP.cast_unsigned() - HEADER),
+        step(ADD, VRRP.cast_unsigned() - IPV4_HEADER_LEN),
         step(ADD_X, 0),
     ]);
     with_pseudo_header.extend(skip_if_valid(1));
@@ -137,10 +137,10 @@ fn add_word(at: u32) -> [SockFilter; 6] {
 
 /// Skips `count` instructions if the accumulator holds the sum of a valid packet.
 fn skip_if_valid(count: u8) -> [SockFilter; 2] {
-    [step(MODULO, ONES), operation(IF_EQUAL, count, 0, 0)]
+    [step(MODULO, CHECKSUM_MODULUS), operation(IF_EQUAL, count, 0, 0)]
 }
 
 /// Returns the distance of a jump over `steps`.
 fn distance_over(steps: &[SockFilter]) -> u8 {
-    u8::try_from(steps.len()).expect("`LONGEST` is short enough")
+    u8::try_from(steps.len()).expect("`MAX_VERIFIED_LEN` is short enough")
 }
