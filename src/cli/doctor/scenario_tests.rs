@@ -355,8 +355,12 @@ fn without_a_daemon_the_adverts_reveal_a_mismatch() {
         ("advert_int 1", "advert_int 2", "`advert_int`"),
         ("advert_int 1", "version 3", "`version`"),
     ] {
-        let output = Node::new(WEB).master().peer_is_master(&WEB.replace(old, new)).output();
-        assert!(output.contains(keyword) && !output.contains("`vrrpd "), "{output}");
+        let mut silent = Node::new(WEB).master();
+        silent.observation.sent = AdvertLog::default();
+        for node in [Node::new(WEB).master(), silent] {
+            let output = node.peer_is_master(&WEB.replace(old, new)).output();
+            assert!(output.contains(keyword) && !output.contains("`vrrpd "), "{output}");
+        }
     }
 }
 

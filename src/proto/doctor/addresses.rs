@@ -234,7 +234,7 @@ impl Addresses<'_> {
         };
         format!(
             "no advert arrives from that host; if it is a peer, its daemon was killed and left the VIP, \
-             it blocks outgoing adverts, or {path}"
+             it runs keepalived with other settings, it blocks outgoing adverts, or {path}"
         )
     }
 

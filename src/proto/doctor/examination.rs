@@ -215,10 +215,8 @@ impl<'a> Examination<'a> {
             notes,
             ..empty_report(target.settings)
         };
-        if report.has_finding(Code::DuplicateAddress)
-            && let Some(cause) = mismatch::find(traffic, observation)
-        {
-            report.explain_split_brain(vec![cause]);
+        if holds_vip {
+            mismatch::explain(target, traffic, observation, &mut report);
         }
         self.diagnose_access(target, evidence, holds_vip, &mut report);
         Directors { model: self.model, target, traffic, observation, interfaces, shell }.add_to(&mut report);

@@ -1,35 +1,64 @@
-//! Explains a split brain by comparing the captured adverts of both masters. This also works next to keepalived.
+//! Explains a split brain by comparing captured adverts with the configuration. This also works next to keepalived.
 
+use super::adverts::{Flow, FlowKey};
+use super::code::Code;
 use super::observation::Observation;
-use super::report::Cause;
-use super::traffic::{FlowRef, Traffic};
+use super::report::{Cause, InstanceReport};
+use super::target::{Target, has_vip};
+use super::traffic::{Traffic, is_on_link};
 
-/// Returns a setting in which another router that advertises one of this master's VIPs differs from it.
-pub(super) fn find(traffic: &Traffic<'_>, observation: &Observation) -> Option<Cause> {
-    let &(own_key, own) = traffic.own.first()?;
+/// Adds the cause to the report of a node that holds the VIPs, if another master advertises them with other settings.
+pub(super) fn explain(
+    target: &Target<'_>,
+    traffic: &Traffic<'_>,
+    observation: &Observation,
+    report: &mut InstanceReport,
+) {
+    // A keepalived master can stop advertising while it rejects adverts. It then looks like a backup with a stray VIP.
+    let may_be_silent_master =
+        report.has_finding(Code::StrayAddress) && !observation.daemon.contains_key(&target.settings.name);
+    if !may_be_silent_master && !report.has_finding(Code::DuplicateAddress) {
+        return;
+    }
+    let Some(cause) = find(target, traffic, observation) else { return };
+
+    report.explain_split_brain(vec![cause]);
+    for finding in &mut report.findings {
+        if may_be_silent_master && finding.code == Code::StrayAddress {
+            finding.notes.clear();
+            finding.commands.clear();
+        }
+    }
+}
+
+fn find(target: &Target<'_>, traffic: &Traffic<'_>, observation: &Observation) -> Option<Cause> {
     for (key, flow) in observation.arrived.iter() {
-        let is_second_master = key.interface == own_key.interface
-            && key.source != own_key.source
-            && flow.addresses.iter().any(|address| own.addresses.contains(address));
-        if is_second_master && let Some(cause) = compare((own_key, own), (key, flow)) {
+        let is_second_master = is_on_link(target, key)
+            && !traffic.is_reflected(target, key)
+            && flow.addresses.iter().any(|address| has_vip(target.settings, *address));
+        if is_second_master && let Some(cause) = compare(target, key, flow) {
             return Some(cause);
         }
     }
     None
 }
 
-fn compare((own_key, own): FlowRef<'_>, (key, flow): FlowRef<'_>) -> Option<Cause> {
-    let (keyword, difference) = if key.vrid != own_key.vrid {
-        ("virtual_router_id", format!("VRID {} (ours is {})", key.vrid, own_key.vrid))
-    } else if flow.version != own.version {
-        ("version", format!("VRRP version {} (ours is {})", flow.version, own.version))
-    } else if key.uses_ah != own_key.uses_ah {
+fn compare(target: &Target<'_>, key: &FlowKey, flow: &Flow) -> Option<Cause> {
+    let settings = target.settings;
+    let version = settings.advert_interval.version().number();
+    let interval = settings.advert_interval.duration();
+
+    let (keyword, difference) = if key.vrid != settings.vrid {
+        ("virtual_router_id", format!("VRID {} (ours is {})", key.vrid, settings.vrid))
+    } else if flow.version != version {
+        ("version", format!("VRRP version {} (ours is {version})", flow.version))
+    } else if key.uses_ah != target.endpoint.uses_ah {
         ("auth_type", "a different authentication type".to_owned())
-    } else if own.version == 2 && flow.interval != own.interval {
+    } else if version == 2 && flow.interval != interval {
         // A VRRPv3 backup adopts the interval of its master.
         (
             "advert_int",
-            format!("an interval of {} s (ours is {} s)", flow.interval.as_secs(), own.interval.as_secs()),
+            format!("an interval of {} s (ours is {} s)", flow.interval.as_secs(), interval.as_secs()),
         )
     } else {
         return None;

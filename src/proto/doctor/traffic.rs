@@ -64,7 +64,7 @@ impl<'a> Traffic<'a> {
     }
 
     /// Whether the adverts are this node's own. Some links reflect those, and the kernel is right to drop them.
-    fn is_reflected(&self, target: &Target<'_>, key: &FlowKey) -> bool {
+    pub(super) fn is_reflected(&self, target: &Target<'_>, key: &FlowKey) -> bool {
         target.endpoint.source == Some(key.source) || self.own.iter().any(|(own, _)| own.source == key.source)
     }
 
@@ -86,7 +86,7 @@ impl<'a> Traffic<'a> {
     }
 }
 
-fn is_on_link(target: &Target<'_>, key: &FlowKey) -> bool {
+pub(super) fn is_on_link(target: &Target<'_>, key: &FlowKey) -> bool {
     let endpoint = &target.endpoint;
     Family::of(key.source) == endpoint.family && endpoint.interface.is_none_or(|index| index == key.interface)
 }
