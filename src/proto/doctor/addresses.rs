@@ -155,6 +155,21 @@ impl Addresses<'_> {
         peer.or_else(|| vips.find_map(|vip| self.context.advertised.get(&vip.prefix.address()).copied()))
     }
 
+    /// Returns the advice for removing a VIP that `master` advertises.
+    fn removal_note(&self, master: IpAddr) -> String {
+        let announce = format!(
+            "right after the removal, run `vrrpd announce --all` on {master}; clients that use this node otherwise \
+             lose the VIP until their neighbor caches expire"
+        );
+        if !self.observation.is_daemon_absent {
+            return announce;
+        }
+        format!(
+            "if keepalived runs here, compare its `authentication` with that of {master} instead of removing the VIP, \
+             because a MASTER that rejects adverts can stop sending its own. Otherwise, {announce}"
+        )
+    }
+
     fn describe(&self, fault: &Fault, vips: &[IpAddr]) -> Finding {
         let list = format_addresses(vips.iter().copied());
         let stray = |message| Finding::new(Code::StrayAddress, message);
@@ -167,10 +182,7 @@ impl Addresses<'_> {
                 Finding { notes, ..Finding::new(Code::DuplicateAddress, message) }
             }
             Fault::OnBackup(holder, master) => Finding {
-                notes: vec![format!(
-                    "right after the removal, run `vrrpd announce --all` on {master}; clients that use this node \
-                     otherwise lose the VIP until their neighbor caches expire"
-                )],
+                notes: vec![self.removal_note(*master)],
                 commands: self.removals(*holder, vips),
                 ..stray(format!("this node has {list}, although {master} is MASTER"))
             },

@@ -361,8 +361,8 @@ impl Code {
                 "reload_rejected",
                 Warning,
                 "Reload rejected",
-                "Correct the cause or undo the edit, then run `vrrpd reload`, which prints any remaining reason. The \
-                 previous configuration is still running.",
+                "Correct the cause or undo the edit. Check the result with `vrrpd reload --dry-run`, and then run \
+                 `vrrpd reload`.",
             ),
             Self::ProcessRestarting => (
                 "process_restarting",
