@@ -76,7 +76,7 @@ impl StateCache {
                 None => removed.push(one),
             }
         }
-        let rename = |name: &str| new_names.get(name).cloned();
+
         let added = added_names(instances, &new_names);
         for instance in &removed {
             // An edit such as a new VRID recreates the instance under its name.
@@ -86,20 +86,9 @@ impl StateCache {
                 self.earlier_runs.end_run(&instance.name, changes);
             }
         }
-        self.earlier_runs.rename(|name| rename(name).or_else(|| added.get(name).cloned()));
-        let statuses = self.statuses.drain().filter_map(|(name, status)| Some((rename(&name)?, status)));
-        self.statuses = statuses.collect();
-        let changes = self.changes.drain().filter_map(|(name, changes)| Some((rename(&name)?, changes)));
-        self.changes = changes.collect();
-        for (name, changes) in &mut self.changes {
-            for change in changes.iter_mut().filter(|change| *change.name != **name) {
-                change.name = name.to_string();
-            }
-        }
-        self.transitions = std::mem::take(&mut self.transitions)
-            .into_iter()
-            .filter_map(|((name, to, reason), count)| Some(((rename(&name)?, to, reason), count)))
-            .collect();
+        self.earlier_runs.rename(|name| new_names.get(name).or(added.get(name)).cloned());
+        self.rename_instances(&new_names);
+
         // The new SNMP rows have no ifIndex yet. Emptying the cache makes `update_if_indexes` assign them.
         self.links = Links::default();
         if !self.has_virtual_servers() {
@@ -110,6 +99,29 @@ impl StateCache {
             self.node_alerts = RaisedAlerts::default();
         }
         removed
+    }
+
+    /// Moves the status, history and counters of each instance to its new name, and drops those of the others.
+    fn rename_instances(&mut self, new_names: &FxHashMap<String, Arc<str>>) {
+        for (old_name, status) in std::mem::take(&mut self.statuses) {
+            if let Some(name) = new_names.get(&*old_name) {
+                self.statuses.insert(name.clone(), status);
+            }
+        }
+
+        for (old_name, mut changes) in std::mem::take(&mut self.changes) {
+            let Some(name) = new_names.get(&*old_name) else { continue };
+            for change in changes.iter_mut().filter(|change| *change.name != **name) {
+                change.name = name.to_string();
+            }
+            self.changes.insert(name.clone(), changes);
+        }
+
+        for ((old_name, to, reason), count) in std::mem::take(&mut self.transitions) {
+            if let Some(name) = new_names.get(&*old_name) {
+                self.transitions.insert((name.clone(), to, reason), count);
+            }
+        }
     }
 
     /// Removes the state changes that were deferred during a reload, and returns those of instances in the

@@ -107,19 +107,25 @@ pub(crate) fn node_report<'a>(
     settings: NodeSettings,
 ) -> NodeReport {
     let now = Utc::now();
-    let (failures, server_failures) = (Failures::new(cache, now), ServerFailures::new(cache));
+    let failures = Failures::new(cache, now);
+    let server_failures = ServerFailures::new(cache);
     let roles = RoleFailures::new(cache);
-    let instances = instances.map(|(described, status)| {
+
+    let mut reports = Vec::new();
+    for (described, status) in instances {
         let name = described.name.as_str();
-        let (is_master, master) = (status.state == State::Master, other_master(status));
+        let is_master = status.state == State::Master;
+        let master = if is_master { None } else { other_master(status) };
+
         let mut failing = failures.names(name, status, &roles);
         failing.extend(server_failures.names(described.vips(), status.state));
         // A role check that has raised a problem is an ordinary failure.
         let role_checks: Vec<Failure> =
             roles.of(status).into_iter().filter(|check| !failing.contains(check)).collect();
         failing.extend_from_slice(&role_checks);
+
         let services: Vec<_> = services(status).collect();
-        InstanceReport {
+        reports.push(InstanceReport {
             name: name.to_owned(),
             state: state_name(status.state).to_owned(),
             since: cache.entered(name, status).0,
@@ -132,19 +138,20 @@ pub(crate) fn node_report<'a>(
                 .iter()
                 .any(|(_, one)| matches!(one, Conflict::AdvertsBlocked(..))),
             source: status.source,
-            master: master.filter(|_| !is_master),
+            master,
             master_lacks_vips: described.vips().next().is_some() && follows_other_vips(status),
-            rejects_master: !is_master && master.is_some() && !matches!(status.adverts, Adverts::From(..)),
+            rejects_master: master.is_some() && !matches!(status.adverts, Adverts::From(..)),
             no_master: !is_master && shows_no_master(status),
-            second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
+            second_holder: if is_master { other_holders(status).next().map(Conflict::peer) } else { None },
             service_down: failures.is_service_down(name, &services)
                 || (is_master && server_failures.is_outage(described.vips())),
             failing,
             role_checks,
             waits_for: waits_for(status),
             services,
-        }
-    });
+        });
+    }
+
     let checks = monitors::all(cache).checks.into_iter();
     let report = NodeReport {
         schema: SCHEMA,
@@ -152,7 +159,7 @@ pub(crate) fn node_report<'a>(
         version: env!("CARGO_PKG_VERSION").to_owned(),
         daemon_id: cache.nodes.daemon_id().to_owned(),
         at: Timestamp(now),
-        instances: instances.collect(),
+        instances: reports,
         checks: checks.map(|check| CheckReport { name: check.name, state: check.state }).collect(),
         settings,
     };

@@ -110,11 +110,14 @@ impl<'a> Examination<'a> {
         forwarding_shell: Shell<'_>,
     ) -> Report {
         let mut report = Report { unchecked: self.skipped_checks(observation), ..Report::default() };
-        let examined: Vec<_> = (self.targets.iter())
-            .map(|entry| {
-                entry.as_ref().map(|target| (target, Traffic::of(target, self.interfaces, observation)))
-            })
-            .collect();
+        let mut examined = Vec::new();
+        for entry in &self.targets {
+            examined.push(match entry {
+                Ok(target) => Ok((target, Traffic::of(target, self.interfaces, observation))),
+                Err(reason) => Err(reason),
+            });
+        }
+
         let masters = examined.iter().flatten().filter(|(_, traffic)| traffic.may_be_master());
         let owned = masters.flat_map(|(target, _)| target.vips.iter().map(|vip| vip.address)).collect();
         let evidence = Evidence {
@@ -125,6 +128,7 @@ impl<'a> Examination<'a> {
             subnets: Subnets::new(self.model, self.interfaces),
             shell,
         };
+
         for (settings, entry) in self.model.instances.iter().zip(&examined) {
             let view = observation.daemon.get(&settings.name);
             let mut instance = match entry {
@@ -144,6 +148,7 @@ impl<'a> Examination<'a> {
             }
             report.instances.push(instance);
         }
+
         self.diagnose_forwarding(observation, forwarding_shell, &mut report);
         (report.routers, report.omitted_routers) = evidence.members.others(observation, self.interfaces);
         report
