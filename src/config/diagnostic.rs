@@ -107,6 +107,7 @@ mod tests {
             "vrrp_service db { params {\npin 1 hunter2\n}\n}\n",
             "vrrp_instance web { auth_hmac {\nmode hunter2\n}\n}\n",
             "SSL {\nhunter2\n}\n",
+            "vrrp_sync_group both { group {\nnotify_master \"/bin/true hunter2\"\n}\n}\n",
         ] {
             let shown = messages(text);
             assert!(!shown.is_empty() && !shown.contains("hunter2"), "{text}: {shown}");
@@ -131,6 +132,7 @@ mod tests {
     fn ordinary_values_and_suggested_keywords_are_quoted() {
         for (line, expected) in [
             ("interval stopwatch", "`stopwatch`"),
+            ("probe http://127.0.0.1/ staus 200", "`staus`"),
             ("script \"/bin/true", "missing closing `\"`"),
             ("scirpt /bin/passwd", "did you mean `script`?"),
         ] {

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use vrrpd_model::text::{may_contain_arguments, visible};
 
-use super::mentions_secret;
+use super::{mentions_secret, takes_command};
 use crate::invalid_probe::InvalidProbe;
 use crate::keyword::keywords;
 use crate::problem_kind::ProblemKind;
@@ -41,7 +41,9 @@ impl Source<'_> {
     }
 
     fn has_public_values(&self) -> bool {
-        !self.is_secret && !self.line.contains("://")
+        // A list block has no keyword table that would mark a misplaced script line.
+        let has_command = self.line.split([' ', '\t', '{', '}', '"']).any(takes_command);
+        !self.is_secret && !has_command && !self.line.contains("://")
     }
 }
 
@@ -117,6 +119,7 @@ fn may_quote(kind: &ProblemKind, source: &Source<'_>) -> bool {
                 | InvalidProbe::CaFile { .. },
             suggestion: None,
         } => true,
+        ProblemKind::Probe { error: InvalidProbe::UnknownOption(_), suggestion: Some(_) } => true,
         // A word that resembles a keyword, or the name of an agent's parameter, is no value.
         ProblemKind::UnknownKeyword { suggestion: Some(_), .. } | ProblemKind::Misplaced { .. } => {
             !source.is_secret
