@@ -16,6 +16,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use nix::unistd::geteuid;
 use vrrpd_config::{Level, Request, read};
 use vrrpd_control::client;
 use vrrpd_model::config::Model;
@@ -76,7 +77,8 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
                 drop(Stream::Stdout.write(json::render_error(&error.to_string()).as_bytes()));
             }
             let mut message = format!("error: {error}");
-            if matches!(error, Error::Configuration(_)) && keepalived::is_running() {
+            // Another user may merely be unable to read the file.
+            if matches!(error, Error::Configuration(_)) && geteuid().is_root() && keepalived::is_running() {
                 message = format!("{}\n{}", message.trim_end(), text::CANNOT_START);
             }
             return Outcome::error(UNKNOWN, message).print();

@@ -392,3 +392,15 @@ fn load_balancers_that_are_real_servers_are_reported_only_if_connections_loop() 
     let web = &Node::new(&plain).address(LO, VIP).master().report().instances[0];
     assert!(web.findings.is_empty() && web.notes[0].contains("backup_only"), "{web:?}");
 }
+
+#[test]
+fn a_stray_vip_suggests_a_different_password_only_while_another_daemon_runs() {
+    for is_daemon_absent in [false, true] {
+        let mut node = Node::new(WEB).master().peer_is_master(WEB);
+        node.observation.sent = AdvertLog::default();
+        node.observation.is_daemon_absent = is_daemon_absent;
+        let output = node.output();
+        assert!(output.contains("stray-address"), "{output}");
+        assert_eq!(output.contains("`authentication`"), !is_daemon_absent, "{output}");
+    }
+}

@@ -161,7 +161,7 @@ impl Addresses<'_> {
             "right after the removal, run `vrrpd announce --all` on {master}; clients that use this node otherwise \
              lose the VIP until their neighbor caches expire"
         );
-        if !self.observation.is_daemon_absent {
+        if !self.observation.may_run_keepalived(&self.target.settings.name) {
             return announce;
         }
         format!(

@@ -16,7 +16,7 @@ pub(super) fn explain(
 ) {
     // A keepalived master can stop advertising while it rejects adverts. It then looks like a backup with a stray VIP.
     let may_be_silent_master =
-        report.has_finding(Code::StrayAddress) && !observation.daemon.contains_key(&target.settings.name);
+        report.has_finding(Code::StrayAddress) && observation.may_run_keepalived(&target.settings.name);
     if !may_be_silent_master && !report.has_finding(Code::DuplicateAddress) {
         return;
     }

@@ -54,6 +54,11 @@ pub struct Observation {
 }
 
 impl Observation {
+    /// Whether a VRRP daemon runs, but vrrpd has not reported `instance`.
+    pub(super) fn may_run_keepalived(&self, instance: &str) -> bool {
+        !self.is_daemon_absent && !self.daemon.contains_key(instance)
+    }
+
     /// Returns [`DaemonView::can_send`] of an instance, or `None` without a daemon.
     pub(super) fn can_send(&self, instance: &str) -> Option<bool> {
         self.daemon.get(instance)?.can_send
