@@ -130,7 +130,7 @@ impl Check {
 fn reason(probe: &ServerProbe, outcome: &Outcome) -> Redacted {
     match (outcome, &probe.kind) {
         (Outcome::Passed { .. } | Outcome::CommandNotFound, _) => Redacted::default(),
-        // The error contains the command line, which may contain a password.
+        // The error can name the user or group, which are the first arguments of an unquoted command.
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => {
             "the script cannot be run; see the log for the reason".into()
         }

@@ -37,7 +37,7 @@ impl Reader {
         let permission = permissions.get(command).ok()?.clone();
         let configured = command.argv.iter().skip(1).cloned();
         let script = Script {
-            program: command.argv.first().cloned().unwrap_or_default(),
+            name: format!("{command} of {path}"),
             permission,
             stops,
             arguments: configured.chain([path.to_owned()]).collect(),
@@ -57,8 +57,8 @@ impl Reader {
 }
 
 struct Script {
-    /// The script without its arguments, which may be secret.
-    program: String,
+    /// The program and its FIFO, for the log. The arguments may be secret.
+    name: String,
     permission: ScriptPermission,
     stops: Arc<AtomicBool>,
     arguments: Vec<String>,
@@ -79,12 +79,12 @@ impl Script {
             started = start => started,
             _ = cancelled => {
                 group.end(Signal::SIGKILL);
-                return warn!("FIFO script {} could not be started before the reload or shutdown", self.program);
+                return warn!("FIFO script {} could not be started before the reload or shutdown", self.name);
             }
         };
         let mut leader = match started {
             Ok(leader) => leader,
-            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.program),
+            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.name),
         };
         let exit_timeout = tokio::select! {
             ended = leader.ended() => {
@@ -93,7 +93,7 @@ impl Script {
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-                return warn!("FIFO script {} exited unexpectedly ({how}); the FIFO has no reader until the next reload", self.program);
+                return warn!("FIFO script {} exited unexpectedly ({how}); the FIFO has no reader until the next reload", self.name);
             }
             exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };
@@ -102,7 +102,7 @@ impl Script {
         }
         group.end(Signal::SIGTERM);
         if timeout(Reader::GRACE, leader.ended()).await.is_err() {
-            info!("FIFO script {} did not exit after SIGTERM; sending SIGKILL", self.program);
+            info!("FIFO script {} did not exit after SIGTERM; sending SIGKILL", self.name);
             group.end(Signal::SIGKILL);
             drop(leader.ended().await);
         }

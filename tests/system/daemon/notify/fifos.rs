@@ -285,5 +285,6 @@ fn a_fifo_script_that_fails_is_logged_without_its_arguments() {
         "vrrp_notify_fifo_script \"/bin/false --token hunter2\"".to_owned(),
     ];
     let node = lab.host(1).start(Program::Vrrpd, &configuration(&global, &[]));
-    node.wait_for_log("FIFO script /bin/false exited unexpectedly");
+    node.wait_for_log("FIFO script /bin/false of /");
+    node.wait_for_log("exited unexpectedly");
 }
