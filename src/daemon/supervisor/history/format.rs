@@ -153,15 +153,20 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_format_1_is_read_and_written_unchanged() {
+    fn a_file_of_format_1_is_read_whole_and_only_lines_with_output_are_rewritten() {
         let ((entries, damage), changes) = (decode(SAMPLE), instance_changes(SAMPLE));
         assert_eq!(damage, None);
         let codes: Vec<&str> = changes.iter().map(|change| change.reason.code()).collect();
         assert_eq!(codes, ["start", "silence", "better_master", "fault", "stop"]);
         assert_eq!(changes[3].cause.as_deref(), Some("interface eth0 is down"));
         assert_eq!(changes[0].earlier_run, Some(Duration::from_millis(1_798_300_000_000)));
-        let lines: Vec<u8> = encode(entries.into_iter(), Duration::ZERO).flatten().collect();
-        assert_eq!([HEADER, &lines].concat(), SAMPLE);
+        assert!(changes[2].cause.as_ref().unwrap().reveal().ends_with("7: connection refused (weight -60)"));
+
+        let lines: Vec<Vec<u8>> = encode(entries.iter().cloned(), Duration::ZERO).collect();
+        assert_eq!(decode(&[HEADER, &lines.concat()].concat()), (entries, None));
+        let stored = SAMPLE.split_inclusive(|byte| *byte == b'\n').skip(1);
+        let unchanged: Vec<bool> = stored.zip(&lines).map(|(stored, written)| stored == written).collect();
+        assert_eq!(unchanged, [true, true, false, true, true, true]);
     }
 
     #[test]
