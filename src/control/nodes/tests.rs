@@ -453,7 +453,7 @@ fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
 fn unicast_addresses_are_not_drift_if_the_adverts_evidently_pass_through_nat() {
     let unicast =
         |own, peer| block(WEB, &format!("unicast_src_ip 10.0.0.{own}\nunicast_peer {{\n10.0.0.{peer}\n}}"));
-    for (masters_peer, count) in [(12, 0), (2, 1)] {
+    for (masters_peer, count) in [(12, 0), (2, 2)] {
         let reports = [report(1, &unicast(1, masters_peer), "master"), report(2, &unicast(2, 11), "backup")];
         assert_eq!(findings(&views(reports.map(Some))).len(), count, "{masters_peer}");
     }
@@ -688,7 +688,7 @@ fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
             "{after_failover}"
         );
         edit_local(&mut views[0].contact, |report| {
-            let blocks = ["192.0.2.100 443", "fwmark 3"].map(str::to_owned).into();
+            let blocks = ["192.0.2.100 80", "192.0.2.100 443", "fwmark 3"].map(str::to_owned).into();
             report.settings.allowed_lints.insert("servers-differ".to_owned(), blocks);
         });
         assert_eq!(before(&views, &[], None, false), "Verified");

@@ -125,7 +125,9 @@ impl<'a> Comparison<'a> {
             return longest_skew + TAKEOVER_TIME;
         }
         let keeps_vips = layout.has_fast_handover || NodeConfig::new(self.scenario, self.node).preempts();
-        if keeps_vips && !command.has_release() { OVERLAP } else { longest_skew }
+        // A third node holds the VIPs until the successor's `preempt_delay` has passed.
+        let moves = if *fault == Fault::PreemptDelay { 2 } else { 1 };
+        if keeps_vips && !command.has_release() { OVERLAP * moves } else { longest_skew }
     }
 }
 

@@ -19,8 +19,6 @@ pub(super) enum Exclusion {
     /// Nodes that cannot exchange adverts are refused, even if a lease, sync group or third node would hide that, or the
     /// split brain already exists.
     BrokenAdverts,
-    /// A lease prevents the split brain between nodes that exchange no adverts, but any of them can acquire it.
-    LeaseDecides,
     /// A move between nodes with and without a lease is refused, even if it would go well this time.
     MixedLeases,
     /// The VRRP process itself refuses to hand over an unmanaged service.
@@ -50,11 +48,6 @@ fn unforeseeable_harm(comparison: &Comparison<'_>) -> Option<Exclusion> {
 
 fn harmless_failure(comparison: &Comparison<'_>) -> Option<Exclusion> {
     match comparison.scenario.fault {
-        Fault::OtherVersion | Fault::OtherInterval | Fault::WrongUnicastPeer
-            if comparison.scenario.layout.has_lease =>
-        {
-            Some(Exclusion::LeaseDecides)
-        }
         Fault::PreemptDelay | Fault::OtherPreemption if !comparison.scenario.command.has_release() => {
             Some(Exclusion::Preemption)
         }
@@ -74,7 +67,9 @@ fn precaution(comparison: &Comparison<'_>) -> Option<Exclusion> {
         | Fault::WrongUnicastPeer
         | Fault::Firewall => Some(Exclusion::BrokenAdverts),
         Fault::OtherInterval if scenario.layout.version == 2 => Some(Exclusion::BrokenAdverts),
-        Fault::PreemptDelay if has_target && has_faulty_peer => Some(Exclusion::Preemption),
+        Fault::PreemptDelay | Fault::OtherPreemption if has_target && has_faulty_peer => {
+            Some(Exclusion::Preemption)
+        }
         Fault::BrokenService if has_target && !comparison.is_fault_on_master => {
             Some(Exclusion::UntriedService)
         }
