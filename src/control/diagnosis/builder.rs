@@ -68,9 +68,8 @@ impl<'a> Builder<'a> {
         }
 
         for (code, problem) in possible_effects {
-            if let Some(cause) = builder.find(&problem.object.name, |cause| explains(cause, code)) {
-                cause.add_consequence(code, &problem.cause);
-            } else {
+            let cause = builder.find(&problem.object.name, |cause| explains(cause, code));
+            if !cause.is_some_and(|cause| cause.add_consequence(code, &problem.cause)) {
                 builder.add_cause(problem);
             }
         }
@@ -133,8 +132,9 @@ impl<'a> Builder<'a> {
             line.remedy = cause.add_verdict(vip, treatment);
             if let Some(detail) = line.detail.take()
                 && detail != cause.problem().cause
+                && !cause.add_consequence(Code::NoStandby, detail)
             {
-                cause.add_consequence(Code::NoStandby, detail);
+                line.detail = Some(detail);
             }
         }
         line

@@ -45,9 +45,15 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
         None => verdict + &style.sentence(TOO_OLD),
     };
     let edited = if node.config_edited { style.sentence(EDITED) } else { String::new() };
+
+    // Only the worst verdict precedes the causes, so that the first remedy stays near the top.
+    let leading =
+        if diagnosis.causes.is_empty() { diagnosis.vips.len() } else { diagnosis.vips.len().min(1) };
+    let (first_vips, other_vips) = diagnosis.vips.split_at(leading);
     paragraphs([
-        verdict + &vips::lines(&diagnosis.vips, style),
+        verdict + &vips::lines(first_vips, style),
         problems::list(&diagnosis, now, style),
+        vips::lines(other_vips, style),
         unavailable,
         edited,
     ])

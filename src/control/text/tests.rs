@@ -138,15 +138,17 @@ fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     insta::assert_snapshot!(text.replace(&format::time(cache.clock().at(at(59))), "TIME"), @r"
     node1: CRITICAL, 1 problem
     web is held by a failing node: check haproxy is failing on node1
-    db has an unknown master: node1 is BACKUP
 
     WARNING    Check haproxy exited with status 7
       Action:  Repair the service that the `vrrp_script` checks. Run the
                script by hand to see its full output.
-      Or:      Repair what `vrrpd status` reports on node1.
+      Or:      If `vrrpd status` shows no problem on the other node, run
+               `vrrpd switchover --release web` on node1.
       Affects: web
       Since:   TIME (00:00:41 ago)
       Code:    check_failed (check haproxy)
+
+    db has an unknown master: node1 is BACKUP
 
     NAME  STATE   SINCE     PRIORITY  MASTER     ADDRESS         INTERFACE  VRID
     web   MASTER  00:01:40  150       this node  10.0.0.100/24   eth0       51

@@ -4,6 +4,7 @@ use std::slice;
 
 use chrono::{DateTime, Utc};
 
+use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
 
 use super::format::{cause, paragraphs, reason_text, time};
@@ -88,10 +89,11 @@ fn sentences(lines: Vec<String>, style: Style) -> String {
 
 /// Whether a problem already describes why `instance` is in FAULT or has a lower priority.
 fn has_local_failure(instance: &Instance, health: &Health) -> bool {
-    health
-        .problems
-        .iter()
-        .any(|problem| problem.affects.contains(&instance.name) && is_local_failure(problem))
+    let mut problems = health.problems.iter().filter(|problem| problem.affects.contains(&instance.name));
+    // A warning only lowers the priority, so it does not explain a FAULT.
+    problems.any(|problem| {
+        is_local_failure(problem) && (instance.faults.is_empty() || problem.severity == Severity::Critical)
+    })
 }
 
 fn instance_state(instance: &Instance, changes: &[Change], health: &Health) -> String {
