@@ -9,7 +9,7 @@ use super::router::{Member, VirtualRouter};
 use super::topology::Topology;
 
 /// An instance that does not hold the VIPs.
-pub(super) struct Backup<'a> {
+pub(super) struct ClassifiedBackup<'a> {
     pub(super) member: Member<'a>,
     /// Whether it would take over if the master failed.
     pub(super) is_standby: bool,
@@ -17,7 +17,7 @@ pub(super) struct Backup<'a> {
     pub(super) obstacle: Option<Obstacle<'a>>,
 }
 
-impl Backup<'_> {
+impl ClassifiedBackup<'_> {
     pub(super) fn is_healthy(&self) -> bool {
         self.is_standby
             && self.obstacle.is_none()
@@ -52,7 +52,7 @@ impl<'a> BackupClassifier<'a> {
         &mut self,
         router: &'a VirtualRouter<'a>,
         master: Option<Member<'_>>,
-    ) -> Vec<Backup<'a>> {
+    ) -> Vec<ClassifiedBackup<'a>> {
         let from = master.map(|master| master.node);
         let mut backups = Vec::new();
         for member in router.candidates().filter(|member| Some(member.node) != from) {
@@ -64,7 +64,7 @@ impl<'a> BackupClassifier<'a> {
                 obstacle =
                     Purpose::Handover.blocker(&found).or_else(|| self.group_obstacle(master?, member.node));
             }
-            backups.push(Backup { member, is_standby, obstacle });
+            backups.push(ClassifiedBackup { member, is_standby, obstacle });
         }
         backups
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{Comparison, Effect, Node, NodeSettings};
-use vrrpd_proto::plan::{Backup, ClusterFacts, Peers};
+use vrrpd_proto::plan::{ClusterFacts, Peers, PreemptingBackup};
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
@@ -113,7 +113,7 @@ fn peers_of(
         }
 
         if report.is_electable() && member.preempts() {
-            peers.preempting.push(Backup { node: label.to_owned(), priority: report.priority });
+            peers.preempting.push(PreemptingBackup { node: label.to_owned(), priority: report.priority });
         }
         if report.is(State::Fault) && !report.maintenance {
             peers.faults.extend(report.unexpected_failures().cloned());

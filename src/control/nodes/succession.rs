@@ -22,11 +22,11 @@ pub(super) struct Succession<'a> {
     local: usize,
     /// Whether the command has `--release`.
     release: bool,
-    peers: Vec<Peer<'a>>,
+    peers: Vec<PossibleSuccessor<'a>>,
 }
 
 /// Another node, with the obstacles to moving the VIPs there.
-struct Peer<'a> {
+struct PossibleSuccessor<'a> {
     node: usize,
     label: &'a str,
     /// Whether the node has an instance in any of the elections.
@@ -36,7 +36,7 @@ struct Peer<'a> {
     obstacles: Vec<Obstacle<'a>>,
 }
 
-impl Peer<'_> {
+impl PossibleSuccessor<'_> {
     fn is_unknown(&self) -> bool {
         matches!(self.obstacles[..], [Obstacle::NoReport])
     }
@@ -60,7 +60,7 @@ impl<'a> Succession<'a> {
         let mut peers = Vec::new();
         for node in cluster.nodes().filter(|node| *node != local) {
             let is_partner = unit.instances_on(node).next().is_some();
-            peers.push(Peer {
+            peers.push(PossibleSuccessor {
                 node,
                 label: cluster.label(node),
                 is_partner,
@@ -150,7 +150,7 @@ impl<'a> Succession<'a> {
             return None;
         }
 
-        let remedy = if self.peers.iter().any(Peer::lacks_only_the_role) {
+        let remedy = if self.peers.iter().any(PossibleSuccessor::lacks_only_the_role) {
             "Move the role to another node; the VIP follows it"
         } else {
             "Repair another node, or add --force to go ahead anyway"
@@ -218,7 +218,7 @@ impl<'a> Succession<'a> {
     }
 
     /// Returns the known nodes of which one wins the election.
-    fn winners(&self) -> Vec<&Peer<'a>> {
+    fn winners(&self) -> Vec<&PossibleSuccessor<'a>> {
         let mut winners = self.highest(self.electable());
         if self.can_yield() {
             // A node with `nopreempt` ignores a lowered priority unless it is on hold, which its report does not show.
@@ -228,7 +228,7 @@ impl<'a> Succession<'a> {
     }
 
     /// Returns those of `peers` that have the highest priority in any of the elections.
-    fn highest<'p>(&self, peers: impl Iterator<Item = &'p Peer<'p>>) -> BTreeSet<usize> {
+    fn highest<'p>(&self, peers: impl Iterator<Item = &'p PossibleSuccessor<'p>>) -> BTreeSet<usize> {
         let nodes: Vec<usize> = peers.map(|peer| peer.node).collect();
         let mut highest = BTreeSet::new();
         for router in &self.unit.routers {
@@ -254,11 +254,11 @@ impl<'a> Succession<'a> {
         conditions.can_yield()
     }
 
-    fn electable(&self) -> impl Iterator<Item = &Peer<'_>> {
+    fn electable(&self) -> impl Iterator<Item = &PossibleSuccessor<'_>> {
         self.peers.iter().filter(|peer| peer.is_electable)
     }
 
-    fn unknown(&self) -> impl Iterator<Item = &Peer<'_>> {
+    fn unknown(&self) -> impl Iterator<Item = &PossibleSuccessor<'_>> {
         self.peers.iter().filter(|peer| peer.is_unknown())
     }
 }

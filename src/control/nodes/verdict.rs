@@ -6,7 +6,7 @@ use vrrpd_proto::doctor::quote;
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::State;
 
-use super::backups::{Backup, BackupClassifier};
+use super::backups::{BackupClassifier, ClassifiedBackup};
 use super::cluster::{Cluster, UnavailableNode};
 use super::finding::{Finding, FindingKind};
 use super::holder::{Holder, why_not_master};
@@ -91,7 +91,7 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
-    fn check_master(&mut self, master: Member<'_>, backups: &[Backup<'_>]) {
+    fn check_master(&mut self, master: Member<'_>, backups: &[ClassifiedBackup<'_>]) {
         // A report from before the takeover may list failures that have ended since.
         if !master.is_master() && master.report.known_state().is_some() {
             return;
@@ -128,14 +128,19 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Returns the advice for a master whose failure has lasted.
-    fn outage_advice(&self, master: &InstanceReport, label: &str, backups: &[Backup<'_>]) -> String {
+    fn outage_advice(
+        &self,
+        master: &InstanceReport,
+        label: &str,
+        backups: &[ClassifiedBackup<'_>],
+    ) -> String {
         // A standby may notice failed real servers a `delay_loop` later, and with `ha_suspend` not at all.
         if !master.has_local_failure() || master.has_broken_table() {
             return repair_advice(master, label);
         }
 
         let command = format!("`vrrpd switchover --release {}` on {label}", argument(master));
-        if backups.iter().any(Backup::is_healthy) {
+        if backups.iter().any(ClassifiedBackup::is_healthy) {
             format!("Run {command}, and then repair that node.")
         } else if self.cluster.is_listed() {
             repair_advice(master, label)
@@ -165,7 +170,7 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Judges a master that is known only from its adverts, which come from `address`.
-    fn check_advertiser(&mut self, address: IpAddr, backups: &[Backup<'_>]) {
+    fn check_advertiser(&mut self, address: IpAddr, backups: &[ClassifiedBackup<'_>]) {
         let is_unserved =
             |member: &Member<'_>| member.report.master == Some(address) && member.report.master_lacks_vips;
         let unserved: Vec<Member<'_>> = self.router.members().filter(is_unserved).collect();
@@ -188,7 +193,7 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// `master` is the instance on the node `holder`, if that gives a report.
-    fn check_standbys(&mut self, holder: &str, master: Option<Member<'_>>, backups: &[Backup<'_>]) {
+    fn check_standbys(&mut self, holder: &str, master: Option<Member<'_>>, backups: &[ClassifiedBackup<'_>]) {
         if self.status.verdict != VipVerdict::SplitBrain {
             self.status.holder = Some(holder.to_owned());
         }
@@ -211,7 +216,7 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Returns the end of the sentence for a VIP that is served, or `None` if a standby is missing.
-    fn describe_standbys(&self, backups: &[Backup<'_>]) -> Option<String> {
+    fn describe_standbys(&self, backups: &[ClassifiedBackup<'_>]) -> Option<String> {
         let mut standbys = Vec::new();
         let mut reservations = Vec::new();
         let mut roles = Vec::new();
@@ -235,11 +240,11 @@ impl<'a> VerdictBuilder<'a> {
         Some(text)
     }
 
-    fn describe_obstacle(&self, backup: &Backup<'_>) -> Option<String> {
+    fn describe_obstacle(&self, backup: &ClassifiedBackup<'_>) -> Option<String> {
         Some(backup.obstacle.as_ref()?.describe(self.cluster.label(backup.member.node)))
     }
 
-    fn no_standby(&mut self, master: Option<Member<'_>>, backups: &[Backup<'_>]) {
+    fn no_standby(&mut self, master: Option<Member<'_>>, backups: &[ClassifiedBackup<'_>]) {
         let unavailable = self.unavailable_nodes(backups);
         let mut reasons: Vec<&str> = unavailable.iter().map(|node| node.description.as_str()).collect();
         if reasons.is_empty() {
@@ -256,7 +261,7 @@ impl<'a> VerdictBuilder<'a> {
         self.add(VipVerdict::NoStandby, finding, None);
     }
 
-    fn unavailable_nodes(&self, backups: &[Backup<'_>]) -> Vec<UnavailableNode> {
+    fn unavailable_nodes(&self, backups: &[ClassifiedBackup<'_>]) -> Vec<UnavailableNode> {
         let mut unavailable = Vec::new();
         for backup in backups {
             let Some(mut description) = self.describe_obstacle(backup) else { continue };
@@ -308,7 +313,7 @@ impl<'a> VerdictBuilder<'a> {
         advice.to_owned()
     }
 
-    fn unknown(&mut self, backups: &[Backup<'_>]) {
+    fn unknown(&mut self, backups: &[ClassifiedBackup<'_>]) {
         self.conclude(VipVerdict::Unknown, &format!("has an unknown master: {}", self.describe_nodes()));
         self.add_degraded(backups);
     }
@@ -320,7 +325,7 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Adds a finding for each node to which a switchover would be refused.
-    fn add_degraded(&mut self, backups: &[Backup<'_>]) {
+    fn add_degraded(&mut self, backups: &[ClassifiedBackup<'_>]) {
         for backup in backups.iter().filter(|backup| !backup.has_other_role()) {
             let Some(obstacle) = self.describe_obstacle(backup) else { continue };
             let Member { node, report, .. } = backup.member;

@@ -48,7 +48,7 @@ pub struct Peers {
     /// Whether a backup could hold the VIPs.
     pub has_standby: bool,
     /// The backups that would preempt a lower priority, whether or not they are fit to hold the VIPs.
-    pub preempting: Vec<Backup>,
+    pub preempting: Vec<PreemptingBackup>,
     /// Why the remaining nodes cannot hold the VIPs, such as `lb2 is in maintenance`.
     pub obstacles: Vec<String>,
     /// What is failing on the nodes that are in FAULT outside maintenance, such as `check haproxy`.
@@ -57,7 +57,7 @@ pub struct Peers {
 
 /// Another node that is BACKUP and takes part in the election.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Backup {
+pub struct PreemptingBackup {
     pub node: String,
     pub priority: u8,
 }

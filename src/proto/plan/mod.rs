@@ -19,6 +19,6 @@ mod servers;
 mod text;
 mod tracks;
 
-pub use facts::{Backup, ClusterFacts, Facts, Peers, ProbeResults};
+pub use facts::{ClusterFacts, Facts, Peers, PreemptingBackup, ProbeResults};
 pub use planner::{changed_probes, plan};
 pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, PlanRejection, RejectionCode};
