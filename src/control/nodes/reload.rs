@@ -98,7 +98,8 @@ fn peers_of(
         let label = topology.cluster().label(member.node);
         let report = member.report;
         let pending_check = pending_checks[member.node];
-        if member.is_master() && pending_check.is_none() {
+        // Nothing has to move to a master, so the obstacles matter only if its health is in doubt.
+        if member.is_master() && pending_check.is_none() && !report.has_unknown_entry() {
             peers.master_priority = Some(report.priority);
             continue;
         }

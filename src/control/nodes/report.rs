@@ -194,6 +194,11 @@ impl InstanceReport {
         !self.failing.is_empty() && self.unexpected_failures().next().is_none()
     }
 
+    /// Whether the report has a failure that this version does not know, or an invalid value.
+    pub(super) fn has_unknown_entry(&self) -> bool {
+        self.failing.iter().any(|failure| matches!(failure, Failure::Other(_)))
+    }
+
     pub(super) fn has_broken_table(&self) -> bool {
         self.failing.iter().any(|failure| matches!(failure, Failure::IpvsService(_)))
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
 use vrrpd_proto::health::Failure;
+use vrrpd_proto::plan::Peers;
 
 use super::*;
 use crate::api::Timestamp;
@@ -982,4 +983,27 @@ fn a_failing_role_check_is_no_finding_but_an_obstacle_to_a_switchover() {
         HandoverQuery::Rejoin { names: Vec::new() }.answer(&reader_returns),
         HandoverAnswer::Unverified
     );
+}
+
+/// Returns what a reload that changes none of the compared settings learns about the peers of `web`.
+fn reload_peers(views: &[NodeView]) -> Peers {
+    let query = ReloadQuery::new(views[0].report().unwrap().settings.clone(), Vec::new());
+    query.answer(views).peers.remove("web").unwrap()
+}
+
+#[test]
+fn an_unknown_entry_makes_the_health_of_the_advertising_node_unknown() {
+    for state in ["master", "backup"] {
+        let mut peer = report(2, &block(WEB, ""), state);
+        peer.instances[0].failing.push(Failure::Other("the fan".to_owned()));
+        let views = views([report(1, &block(WEB, ""), "backup +from2"), peer].map(Some));
+        assert!(
+            findings(&views).concat().contains("is held by lb2, but the health of lb2 is unknown"),
+            "{state}"
+        );
+
+        let peers = reload_peers(&views);
+        assert!(peers.master_priority.is_none() && !peers.has_standby, "{state}");
+        assert!(peers.obstacles.concat().contains("the health of lb2 is unknown"), "{state}");
+    }
 }

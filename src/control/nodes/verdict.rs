@@ -93,7 +93,10 @@ impl<'a> VerdictBuilder<'a> {
 
     fn check_master(&mut self, master: Member<'_>, backups: &[ClassifiedBackup<'_>]) {
         // A report from before the takeover may list failures that have ended since.
-        if !master.is_master() && master.report.known_state().is_some() {
+        let is_outdated = !master.is_master() && master.report.known_state().is_some();
+        // In INIT and FAULT, a valid report can have free text among its failures.
+        let is_invalid = master.report.is(State::Backup) && master.report.has_unknown_entry();
+        if is_outdated && !is_invalid {
             return;
         }
         let label = self.cluster.label(master.node);
