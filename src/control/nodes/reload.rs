@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::cluster::{Comparison, Effect, Node, NodeSettings};
+use vrrpd_model::cluster::{Comparison, Effect, NodeSettings};
 use vrrpd_proto::plan::{ClusterFacts, Peers, PreemptingBackup};
 use vrrpd_proto::vrrp::State;
 
@@ -44,15 +44,13 @@ impl ReloadQuery {
 
         let pending_checks: Vec<_> = reports.iter().map(|report| self.pending_check(report)).collect();
         let mut peers = BTreeMap::new();
-        // A backup need not have what the edit removes. The running settings apply if the edit separates the instances.
-        for topology in [&Topology::new(&cluster), &edited] {
-            for router in topology.routers() {
-                if let Some(found) = peers_of(topology, router, &pending_checks) {
-                    peers.insert(router.name().to_owned(), found);
-                }
-            }
+        // A backup need not have what the edit removes.
+        add_missing_peers(&edited, &pending_checks, &mut peers);
+        // The running settings apply if the edit renames an instance or separates it from its peers.
+        if peers.len() < reports[local].instances.len() {
+            add_missing_peers(&Topology::new(&cluster), &pending_checks, &mut peers);
         }
-        ClusterFacts { peers, disagreements, compatible: compatible(&reports, local) }
+        ClusterFacts { peers, disagreements, compatible: compatible(edited.comparison(), local) }
     }
 
     fn views_after_reload(&self, views: &[NodeView]) -> Vec<NodeView> {
@@ -80,6 +78,21 @@ fn disagreements(topology: &Topology<'_>) -> Vec<String> {
     let mut findings = topology.drift().to_vec();
     findings.extend(topology.cluster().unknown_node_findings());
     findings.into_iter().map(|finding| finding.text).collect()
+}
+
+/// Adds the peers of the local instances that have no entry in `peers` yet.
+fn add_missing_peers(
+    topology: &Topology<'_>,
+    pending_checks: &[Option<&str>],
+    peers: &mut BTreeMap<String, Peers>,
+) {
+    for router in topology.routers() {
+        if !peers.contains_key(router.name())
+            && let Some(found) = peers_of(topology, router, pending_checks)
+        {
+            peers.insert(router.name().to_owned(), found);
+        }
+    }
 }
 
 /// Returns `None` if no other listed node has the instance, because its partner may be one that is not listed.
@@ -124,9 +137,7 @@ fn peers_of(
 }
 
 /// Returns the local instances that have a peer, unless any two nodes would reject each other's adverts.
-fn compatible(reports: &[&NodeReport], local: usize) -> HashSet<String> {
-    let nodes: Vec<_> = reports.iter().map(|report| Node { name: "", settings: &report.settings }).collect();
-    let comparison = Comparison::new(&nodes);
+fn compatible(comparison: &Comparison<'_>, local: usize) -> HashSet<String> {
     let mut names = HashSet::new();
     let mut inconsistencies = comparison.inconsistencies().iter();
     if inconsistencies

@@ -16,6 +16,7 @@ use super::router_table::RouterTable;
 #[derive(Debug)]
 pub(super) struct Topology<'a> {
     cluster: &'a Cluster<'a>,
+    comparison: Comparison<'a>,
     table: RouterTable<'a>,
     configs: Vec<NodeConfig<'a>>,
     /// The virtual servers that are lost in a move, by the nodes `[from, to]`.
@@ -59,7 +60,9 @@ impl<'a> Topology<'a> {
         let mut missing_servers = HashMap::new();
         for (&from, source) in compared.iter().zip(&nodes) {
             for (&to, target) in compared.iter().zip(&nodes) {
-                if let Some(missing) = MissingServers::between(source.settings, target.settings) {
+                if from != to
+                    && let Some(missing) = MissingServers::between(source.settings, target.settings)
+                {
                     missing_servers.insert([from, to], missing);
                 }
             }
@@ -68,7 +71,7 @@ impl<'a> Topology<'a> {
         let comparison = Comparison::new(&nodes);
         let mut table = RouterTable::new(cluster, &comparison, &compared);
         let drift = drift::record(cluster, comparison.inconsistencies(), &compared, &mut table);
-        Self { cluster, table, configs, missing_servers, drift }
+        Self { cluster, comparison, table, configs, missing_servers, drift }
     }
 
     pub(super) fn cluster(&self) -> &'a Cluster<'a> {
@@ -78,6 +81,11 @@ impl<'a> Topology<'a> {
     /// Returns the virtual routers of this node in configuration order, followed by those that only other nodes have.
     pub(super) fn routers(&self) -> &[VirtualRouter<'a>] {
         self.table.routers()
+    }
+
+    /// Returns the comparison of the nodes that have answered. Its node indexes skip the others.
+    pub(super) fn comparison(&self) -> &Comparison<'a> {
+        &self.comparison
     }
 
     pub(super) fn config(&self, node: usize) -> &NodeConfig<'a> {
