@@ -18,6 +18,8 @@ pub struct Assessment {
     pub vips: Vec<VipStatus>,
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
+    /// The number of standbys for each of `vips`.
+    pub(super) standbys: Vec<usize>,
 }
 
 impl Assessment {
@@ -29,12 +31,14 @@ impl Assessment {
     pub(super) fn of_topology(topology: &Topology<'_>) -> Self {
         let mut classifier = BackupClassifier::new(topology);
         let mut vips = Vec::new();
+        let mut standbys = Vec::new();
         let mut findings = topology.cluster().unknown_node_findings();
         // Virtual routers with one name but different VRIDs can yield the same sentence. This node's comes first.
         let mut sentences = HashSet::new();
         for router in topology.routers() {
             let verdict = assess(topology, router, &mut classifier);
             vips.push(verdict.status);
+            standbys.push(verdict.standbys);
             findings.extend(
                 verdict.findings.into_iter().filter(|finding| sentences.insert(finding.text.clone())),
             );
@@ -42,7 +46,7 @@ impl Assessment {
 
         findings.extend_from_slice(topology.drift());
         findings.sort_by_key(|finding| finding.kind);
-        Self { vips, findings }
+        Self { vips, findings, standbys }
     }
 }
 

@@ -80,12 +80,3 @@ impl<'a> BackupClassifier<'a> {
         obstacle.clone()
     }
 }
-
-/// Counts the nodes that could take over from the master.
-pub(super) fn count_standbys(topology: &Topology<'_>, router: &VirtualRouter<'_>) -> usize {
-    let from = router.masters().next().map(|master| master.node);
-    let is_standby = |member: &Member<'_>| {
-        Purpose::Standby.blocker(&obstacles(topology, &[router], from, member.node)).is_none()
-    };
-    router.members().filter(is_standby).count()
-}

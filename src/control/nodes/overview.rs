@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use super::assessment::Assessment;
-use super::backups::count_standbys;
 use super::cluster::Cluster;
 use super::finding::Finding;
 use super::router::VirtualRouter;
@@ -22,7 +21,7 @@ const MAX_EXTRA_FINDINGS: usize = 1000;
 pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
     let cluster = Cluster::new(views);
     let topology = Topology::new(&cluster);
-    let Assessment { mut vips, findings: all_findings } = Assessment::of_topology(&topology);
+    let Assessment { mut vips, findings: all_findings, standbys } = Assessment::of_topology(&topology);
 
     let all_routers = topology.routers();
     let own = all_routers.iter().filter(|router| cluster.local_member(router).is_some()).count();
@@ -33,7 +32,7 @@ pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
     }
     let omitted = (all_routers.len() - routers.len()) + (all_findings.len() - findings.len());
 
-    let instances = instances(&topology, routers);
+    let instances = instances(&cluster, routers, &standbys);
     vips.truncate(instances.len());
     for (vip, instance) in vips.iter_mut().zip(&instances) {
         vip.name.clone_from(&instance.name);
@@ -57,17 +56,21 @@ pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
 }
 
 /// Names the virtual routers. If a name is taken, as after a change of the VRID on one node, that of the node is appended.
-fn instances(topology: &Topology<'_>, routers: &[VirtualRouter<'_>]) -> Vec<ClusterInstance> {
+fn instances(
+    cluster: &Cluster<'_>,
+    routers: &[VirtualRouter<'_>],
+    standbys: &[usize],
+) -> Vec<ClusterInstance> {
     let mut taken = HashSet::new();
     let mut instances = Vec::new();
-    for router in routers {
+    for (router, &standbys) in routers.iter().zip(standbys) {
         let mut name = router.name().to_owned();
         if !taken.insert(router.name())
             && let Some(first) = router.members().next()
         {
-            name += &format!(" ({})", topology.cluster().label(first.node));
+            name += &format!(" ({})", cluster.label(first.node));
         }
-        instances.push(ClusterInstance { name, standbys: count_standbys(topology, router) });
+        instances.push(ClusterInstance { name, standbys });
     }
     instances
 }

@@ -263,7 +263,7 @@ fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
         instance.state = "backup".to_owned();
     }
     let views = views([Some(own), Some(other)]);
-    let Assessment { vips, findings } = Assessment::of(&views);
+    let Assessment { vips, findings, .. } = Assessment::of(&views);
     assert_eq!((vips.len(), findings.first()), (4000, None));
 }
 
@@ -313,7 +313,7 @@ fn a_peer_cannot_make_the_overview_arbitrarily_large() {
     let status = overview::overview(&views);
     assert_eq!(status.instances.len(), 1 + overview::MAX_FOREIGN_ROUTERS);
     assert_eq!(status.instances[0].name, "web");
-    let Assessment { vips, findings } = Assessment::of(&views);
+    let Assessment { vips, findings, .. } = Assessment::of(&views);
     assert!(status.findings.len() < findings.len());
     assert_eq!(status.instances.len() + status.findings.len() + status.omitted, vips.len() + findings.len());
 }
@@ -1006,4 +1006,10 @@ fn an_unknown_entry_makes_the_health_of_the_advertising_node_unknown() {
         assert!(peers.master_priority.is_none() && !peers.has_standby, "{state}");
         assert!(peers.obstacles.concat().contains("the health of lb2 is unknown"), "{state}");
     }
+}
+
+#[test]
+fn a_node_that_has_taken_over_since_its_report_is_not_counted_as_a_standby() {
+    let status = overview::overview(&cluster("backup +from2, backup +from1"));
+    assert_eq!(status.instances[0].standbys, 1);
 }

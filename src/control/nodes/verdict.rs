@@ -23,6 +23,8 @@ use crate::api::{Verdict, VipStatus, VipVerdict};
 pub(super) struct RouterVerdict {
     pub(super) status: VipStatus,
     pub(super) findings: Vec<Finding>,
+    /// The number of nodes that could take over from the master.
+    pub(super) standbys: usize,
 }
 
 pub(super) fn assess<'a>(
@@ -36,18 +38,22 @@ pub(super) fn assess<'a>(
         builder.add(VipVerdict::SplitBrain, finding, Some(Code::SplitBrain.remedy().to_owned()));
     }
 
-    match Holder::of(router, cluster) {
+    let holder = Holder::of(router, cluster);
+    let master = if let Holder::Node(master) = holder { Some(master) } else { None };
+    let backups = classifier.backups(router, master);
+    match holder {
         Holder::Node(master) => {
-            let backups = classifier.backups(router, Some(master));
             builder.check_master(master, &backups);
             builder.check_omissions(master);
             builder.check_standbys(cluster.label(master.node), Some(master), &backups);
         }
-        Holder::Address(address) => builder.check_advertiser(address, &classifier.backups(router, None)),
+        Holder::Address(address) => builder.check_advertiser(address, &backups),
         Holder::None => builder.no_master(),
-        Holder::Unknown => builder.unknown(&classifier.backups(router, None)),
+        Holder::Unknown => builder.unknown(&backups),
     }
-    RouterVerdict { status: builder.status, findings: builder.findings }
+
+    let standbys = backups.iter().filter(|backup| backup.is_standby).count();
+    RouterVerdict { status: builder.status, findings: builder.findings, standbys }
 }
 
 /// Collects the findings for one virtual router. The first of the most severe ones decides the verdict.
