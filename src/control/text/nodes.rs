@@ -1,6 +1,7 @@
 //! Formats the output of `vrrpd nodes`: the verdicts, the state of each instance on each node, and further findings.
 
 use std::collections::HashMap;
+use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use vrrpd_model::text::visible;
@@ -22,17 +23,18 @@ const MAX_FINDINGS_PER_KIND: usize = 10;
 pub(crate) struct States<'c> {
     node: &'c ClusterNode,
     instances: HashMap<&'c str, &'c NodeInstance>,
-    split_brains: SplitBrains<'c>,
+    split_brains: Rc<SplitBrains<'c>>,
 }
 
 impl<'c> States<'c> {
     /// Returns the states of each node of `cluster`.
     pub(crate) fn of_all(cluster: &'c ClusterStatus) -> Vec<Self> {
+        let split_brains = Rc::new(SplitBrains::of(&cluster.vips));
         let mut all = Vec::new();
         for node in &cluster.nodes {
             let instances =
                 node.instances.iter().map(|instance| (instance.name.as_str(), instance)).collect();
-            all.push(Self { node, instances, split_brains: SplitBrains::of(&cluster.vips) });
+            all.push(Self { node, instances, split_brains: Rc::clone(&split_brains) });
         }
         all
     }
