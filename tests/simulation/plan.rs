@@ -267,3 +267,16 @@ fn an_edited_role_probe_that_fails_is_a_warning_only_on_the_node_with_the_role()
         assert_eq!(plan(&old, &new, &facts).impacts.len(), warnings, "{state}");
     }
 }
+
+#[test]
+fn a_password_edit_on_an_isolated_node_does_not_announce_a_split_brain() {
+    let text =
+        PLAIN.replace("priority 150", "priority 150;authentication {;auth_type PASS;auth_pass wrong;}");
+    for (is_isolated, expected) in [(true, "vrrpd cannot verify"), (false, "split brain if another node")] {
+        let mut facts = Facts::default();
+        facts.cluster.compatible.insert("web".to_owned());
+        facts.cluster.peers.insert("web".to_owned(), Peers { is_isolated, ..Peers::default() });
+        let last_line = plan_of(&text, "wrong", "right", facts).with_consequence("Reloaded");
+        assert!(last_line.contains(expected), "{last_line}");
+    }
+}

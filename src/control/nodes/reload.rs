@@ -12,7 +12,7 @@ use super::cluster::Cluster;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
 use super::report::NodeReport;
-use super::router::VirtualRouter;
+use super::router::{Member, VirtualRouter};
 use super::topology::Topology;
 use super::view::{Contact, NodeView};
 
@@ -106,7 +106,8 @@ fn peers_of(
         return None;
     }
 
-    let mut peers = Peers { own_priority: own.report.priority, ..Peers::default() };
+    let is_isolated = router.members().all(|member| member.node == own.node || are_separated(own, member));
+    let mut peers = Peers { own_priority: own.report.priority, is_isolated, ..Peers::default() };
     for member in router.members().filter(|member| member.node != own.node) {
         let label = topology.cluster().label(member.node);
         let report = member.report;
@@ -134,6 +135,15 @@ fn peers_of(
         }
     }
     Some(peers)
+}
+
+/// Whether both instances are MASTER, or one is and the other rejects its adverts.
+fn are_separated(own: Member<'_>, peer: Member<'_>) -> bool {
+    if own.is_master() {
+        peer.is_master() || peer.report.rejects_master
+    } else {
+        peer.is_master() && own.report.rejects_master
+    }
 }
 
 /// Returns the local instances that have a peer, unless any two nodes would reject each other's adverts.

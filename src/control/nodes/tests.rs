@@ -1013,3 +1013,16 @@ fn a_node_that_has_taken_over_since_its_report_is_not_counted_as_a_standby() {
     let status = overview::overview(&cluster("backup +from2, backup +from1"));
     assert_eq!(status.instances[0].standbys, 1);
 }
+
+#[test]
+fn a_node_is_isolated_only_if_it_exchanges_adverts_with_no_peer() {
+    for (states, expected) in [
+        ("master, master", true),
+        ("master, backup maintenance +from1 +rejects", true),
+        ("backup maintenance +from2 +rejects, master", true),
+        ("backup +from2, master", false),
+        ("master, master, backup +from1", false),
+    ] {
+        assert_eq!(reload_peers(&cluster(states)).is_isolated, expected, "{states}");
+    }
+}

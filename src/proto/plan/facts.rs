@@ -47,6 +47,8 @@ pub struct Peers {
     pub master_priority: Option<u8>,
     /// Whether a backup could hold the VIPs.
     pub has_standby: bool,
+    /// Whether this node exchanges adverts with none of the others before the reload.
+    pub is_isolated: bool,
     /// The backups that would preempt a lower priority, whether or not they are fit to hold the VIPs.
     pub preempting: Vec<PreemptingBackup>,
     /// Why the remaining nodes cannot hold the VIPs, such as `lb2 is in maintenance`.

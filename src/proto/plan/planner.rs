@@ -97,10 +97,7 @@ fn add_split_brains<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<
             && (!facts.cluster.compatible.contains(&new.name) || old.authentication != new.authentication)
             && let Some(keyword) = incompatible_keyword(old, new)
         {
-            let message = format!(
-                "split brain: {name} cannot exchange adverts with a node that has the old `{keyword}` setting, so one of \
-                 them must be in maintenance"
-            );
+            let message = incompatibility_warning(old, new, keyword, facts);
             plan.add_impact(ImpactKind::SplitBrain, name, message);
             isolated.push(pair);
         } else if let Pair::Kept(
@@ -118,4 +115,21 @@ fn add_split_brains<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<
         }
     }
     isolated
+}
+
+/// Words the warning for an edit of `keyword`. Secrets cannot be compared between nodes, so an edit of the
+/// authentication may cause a mismatch or repair one.
+fn incompatibility_warning(old: &VrrpInstance, new: &VrrpInstance, keyword: &str, facts: &Facts) -> String {
+    let name = &old.name;
+    let is_isolated = facts.cluster.peers.get(name).is_some_and(|peers| peers.is_isolated);
+    if is_isolated && facts.cluster.compatible.contains(&new.name) {
+        return format!(
+            "vrrpd cannot verify that the new `{keyword}` setting of {name} matches the other nodes; check with \
+             `vrrpd status` that they exchange adverts again"
+        );
+    }
+    format!(
+        "split brain if another node still has the old `{keyword}` setting: {name} cannot exchange adverts with that \
+         node, so one of them must be in maintenance"
+    )
 }
