@@ -302,8 +302,9 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             format!("{name} is out of maintenance, with priority {ours}; {}", master_text(master))
         }
         TargetOutcome::StaysBackup(ours, Adverts::From(_, theirs)) => format!(
-            "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. To move the VIP \
-             here, run `vrrpd switchover {name}` on {peer}"
+            "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. If `vrrpd status` \
+             shows a failure or maintenance on this node, resolve that first. Otherwise, run \
+             `vrrpd switchover {name}` on {peer}"
         ),
         TargetOutcome::StaysBackup(_, adverts) => {
             format!("{name} is not MASTER, and {}; `vrrpd why {name}` shows the cause", master_text(adverts))
@@ -469,6 +470,14 @@ mod tests {
     use vrrpd_model::units::Priority;
 
     use super::*;
+
+    #[test]
+    fn a_failed_return_advises_a_repair_before_another_switchover() {
+        let adverts = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+        let text = message("web", &TargetOutcome::StaysBackup(Priority::DEFAULT, adverts), "lb2");
+        let (before, _) = text.split_once("`vrrpd switchover web` on lb2").unwrap();
+        assert!(before.contains("a failure or maintenance on this node"), "{text}");
+    }
 
     #[test]
     fn the_new_masters_report_decides_unless_it_is_missing() {
