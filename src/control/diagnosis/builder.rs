@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 
 use vrrpd_proto::health::{Code, ObjectKind};
 
-use super::cause::Cause;
 use super::relations::{EFFECTS, covers, explains, explains_verdict};
+use super::root_cause::RootCause;
 use super::vip_lines::{VipLine, summarize};
 use crate::api::{ClusterFinding, Instance, Problem, Verdict, VipStatus, VipVerdict};
 
@@ -25,7 +25,7 @@ pub(crate) struct Evidence<'a> {
 pub(crate) struct Diagnosis<'a> {
     pub(crate) vips: Vec<VipLine<'a>>,
     /// The causes of an outage, and then the others by severity.
-    pub(crate) causes: Vec<Cause<'a>>,
+    pub(crate) causes: Vec<RootCause<'a>>,
     /// The number of causes beyond the limit.
     pub(crate) omitted: usize,
     /// The findings that neither `vips` nor `causes` show.
@@ -47,7 +47,7 @@ impl<'a> Diagnosis<'a> {
 
 #[derive(Default)]
 struct Builder<'a> {
-    causes: Vec<Cause<'a>>,
+    causes: Vec<RootCause<'a>>,
     /// For the name of each instance, the positions of the causes that affect it.
     by_instance: HashMap<&'a str, Vec<usize>>,
     /// The position of each cause whose object is an instance, by code and sentence. Instances can share such a cause.
@@ -82,7 +82,7 @@ impl<'a> Builder<'a> {
             position = *self.by_sentence.entry([&problem.code, &problem.cause]).or_insert(position);
         }
         if position == self.causes.len() {
-            self.causes.push(Cause::new(problem));
+            self.causes.push(RootCause::new(problem));
         }
 
         for name in &problem.affects {
@@ -92,7 +92,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Returns the first cause that affects `instance` and whose problem `matches`.
-    fn find(&mut self, instance: &str, matches: impl Fn(&Problem) -> bool) -> Option<&mut Cause<'a>> {
+    fn find(&mut self, instance: &str, matches: impl Fn(&Problem) -> bool) -> Option<&mut RootCause<'a>> {
         for &position in self.by_instance.get(instance)? {
             if matches(self.causes[position].problem()) {
                 return Some(&mut self.causes[position]);
@@ -175,7 +175,7 @@ impl<'a> Builder<'a> {
 }
 
 /// Sorts and limits `causes`. Thousands of one code cannot hide a different one.
-fn select(mut causes: Vec<Cause<'_>>, limit: usize) -> Vec<Cause<'_>> {
+fn select(mut causes: Vec<RootCause<'_>>, limit: usize) -> Vec<RootCause<'_>> {
     causes.sort_by_key(|cause| {
         let problem = cause.problem();
         (!cause.causes_outage(), Reverse(problem.severity), problem.affects.is_empty(), problem.since)

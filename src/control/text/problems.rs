@@ -6,7 +6,7 @@ use vrrpd_model::text::visible;
 use super::format::{count, duration, paragraphs, time};
 use super::style::{Style, Tone};
 use crate::api::{Problem, Verdict};
-use crate::diagnosis::{Cause, Diagnosis};
+use crate::diagnosis::{Diagnosis, RootCause};
 
 /// Limit on the causes that are shown in full.
 pub(super) const MAX_CAUSES: usize = 20;
@@ -36,7 +36,7 @@ pub(super) fn list(diagnosis: &Diagnosis<'_>, now: DateTime<Utc>, style: Style) 
     paragraphs(parts)
 }
 
-fn paragraph(cause: &Cause<'_>, now: DateTime<Utc>, style: Style) -> String {
+fn paragraph(cause: &RootCause<'_>, now: DateTime<Utc>, style: Style) -> String {
     let problem = cause.problem();
     let mut text = first_line(problem, style);
     text += &style.field("Action", cause.remedy());

@@ -6,7 +6,7 @@ use vrrpd_proto::health::Code;
 use super::html::Html;
 use super::table::{TIME_FORMAT, badge, class, not_shown};
 use crate::api::{Node, Verdict};
-use crate::diagnosis::{Cause, Diagnosis, VipLine};
+use crate::diagnosis::{Diagnosis, RootCause, VipLine};
 use crate::text::format::duration;
 use crate::text::vips::SplitBrains;
 use crate::text::{Tone, problems};
@@ -90,7 +90,7 @@ pub(super) fn problems(out: &mut Html, diagnosis: &Diagnosis<'_>, now: DateTime<
     not_shown(out, diagnosis.omitted, "problems", "vrrpd status --json");
 }
 
-fn card(out: &mut Html, cause: &Cause<'_>, now: DateTime<Utc>) {
+fn card(out: &mut Html, cause: &RootCause<'_>, now: DateTime<Utc>) {
     let problem = cause.problem();
     let verdict = Verdict::from(problem.severity);
     let tone = Tone::of_verdict(verdict);

@@ -14,7 +14,7 @@ const MAX_AFFECTED: usize = 10;
 
 /// A problem that no other problem accounts for, and what follows from it.
 #[derive(Debug)]
-pub(crate) struct Cause<'a> {
+pub(crate) struct RootCause<'a> {
     problem: &'a Problem,
     affects: BTreeSet<&'a str>,
     consequences: Vec<Consequence<'a>>,
@@ -38,7 +38,7 @@ impl Consequence<'_> {
     }
 }
 
-impl<'a> Cause<'a> {
+impl<'a> RootCause<'a> {
     pub(super) fn new(problem: &'a Problem) -> Self {
         Self {
             problem,
