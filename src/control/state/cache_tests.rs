@@ -212,3 +212,19 @@ fn a_fault_from_a_role_check_is_reported_as_normal_for_the_whole_sync_group() {
         }
     }
 }
+
+#[test]
+fn a_role_check_does_not_hide_the_real_fault_of_another_sync_group_member() {
+    let mut cache = cache_for(&format!("track_file leader {{\nfile /run/leader\nselects_role\n}}\n{TWO}"));
+    let in_fault = |faults| InstanceStatus { faults, ..instance_status(State::Fault) };
+    let role = Fault::File("leader".into());
+    let group = Fault::SyncGroup("both".into());
+    for fault_of_db in [group.clone(), role.clone()] {
+        cache.set_statuses(vec![
+            ("web".into(), in_fault(vec![role.clone(), Fault::NoSource]), Vec::new()),
+            ("db".into(), in_fault(vec![fault_of_db]), Vec::new()),
+        ]);
+        assert!(cache.role_faults().is_empty());
+        assert_eq!(failures(&cache.node_report().instances[1]), format!("{group}, tracked file leader"));
+    }
+}

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
-use vrrpd_proto::engine::{InstanceStatus, Tracked};
+use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Failure, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
@@ -15,7 +15,7 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::monitors;
-use super::role_failures::RoleFailures;
+use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
 use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
@@ -68,8 +68,14 @@ impl<'a> Failures<'a> {
         found
     }
 
-    /// Names what impairs the instance `name`, apart from its virtual servers and the normal failures of role checks.
-    fn names(&self, name: &str, status: &InstanceStatus, roles: &RoleFailures<'_>) -> Vec<Failure> {
+    /// Names what impairs an instance, apart from its virtual servers and the normal failures of role checks.
+    fn names(
+        &self,
+        described: &InstanceDescription,
+        status: &InstanceStatus,
+        roles: &RoleFailures<'_>,
+    ) -> Vec<Failure> {
+        let name = described.name.as_str();
         let mut failing = self.failing.get(name).cloned().unwrap_or_default();
         if is_in_maintenance(status) && status.state == State::Backup {
             // In maintenance a failure raises no problem of its own, but it matters when the maintenance ends.
@@ -78,8 +84,8 @@ impl<'a> Failures<'a> {
         }
         failing.dedup();
         if failing.is_empty() {
-            let faults = status.faults.iter().filter(|fault| roles.causes_of(fault).is_empty());
-            failing.extend(faults.map(|fault| Failure::Other(fault.to_string())));
+            let faults = roles.remaining_faults(described, status);
+            failing.extend(faults.iter().map(|fault| Failure::Other(fault.to_string())));
         }
         // No standby takes over from a crashed master that it cannot fence.
         if status.state == State::Master && self.cannot_fence.contains(name) {
@@ -117,7 +123,7 @@ pub(crate) fn node_report<'a>(
         let is_master = status.state == State::Master;
         let master = if is_master { None } else { other_master(status) };
 
-        let mut failing = failures.names(name, status, &roles);
+        let mut failing = failures.names(described, status, &roles);
         failing.extend(server_failures.names(described.vips(), status.state));
         // A role check that has raised a problem is an ordinary failure.
         let role_checks: Vec<Failure> =
@@ -214,16 +220,6 @@ fn failure(problem: &Problem) -> Option<Failure> {
         _ => return None,
     };
     Some(variant(problem.object().name.clone()))
-}
-
-fn tracked_failure(tracked: &Tracked) -> Failure {
-    match tracked.clone() {
-        Tracked::Script(name) => Failure::Check(name),
-        Tracked::Interface(name) => Failure::Interface(name),
-        Tracked::File(name) => Failure::TrackedFile(name),
-        Tracked::Process(name) => Failure::TrackedProcess(name),
-        Tracked::Bfd(name) => Failure::BfdSession(name),
-    }
 }
 
 fn waits_for(status: &InstanceStatus) -> Option<String> {

@@ -129,8 +129,17 @@ impl StateCache {
     /// Returns the names of the instances that are in FAULT only because of checks with `selects_role`.
     pub(crate) fn role_faults(&self) -> HashSet<&str> {
         let roles = RoleFailures::new(self);
-        let in_fault = self.instances().filter(|(_, status)| roles.explain_fault(status));
-        in_fault.map(|(described, _)| described.name.as_str()).collect()
+        let mut names = HashSet::new();
+        if !roles.has_role_checks() {
+            return names;
+        }
+
+        for (described, status) in self.instances() {
+            if !status.faults.is_empty() && roles.remaining_faults(described, status).is_empty() {
+                names.insert(described.name.as_str());
+            }
+        }
+        names
     }
 
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
@@ -242,9 +251,9 @@ impl<'a> IdleVips<'a> {
         let mut backup = HashSet::new();
         let mut master = HashSet::new();
         let mut is_backup_for_all = true;
-        let roles = RoleFailures::new(cache);
+        let role_faults = cache.role_faults();
         for (described, status) in cache.instances() {
-            let is_backup = status.state == State::Backup || roles.explain_fault(status);
+            let is_backup = status.state == State::Backup || role_faults.contains(described.name.as_str());
             if status.state == State::Master {
                 master.extend(described.vips());
             } else if is_backup {

@@ -1,67 +1,112 @@
 //! Finds the failing checks with `selects_role`. They raise no health problem, but other nodes must know of them.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use vrrpd_model::config::RoleChecks;
 use vrrpd_proto::engine::{InstanceStatus, Tracked};
 use vrrpd_proto::health::Failure;
-use vrrpd_proto::vrrp::Fault;
+use vrrpd_proto::vrrp::{Fault, State};
 
 use super::cache::StateCache;
+use super::description::InstanceDescription;
 
 /// The failing role checks of this node.
 pub(super) struct RoleFailures<'a> {
     roles: &'a RoleChecks,
     /// The role checks that put each sync group into FAULT.
     by_group: HashMap<&'a str, BTreeSet<Failure>>,
+    /// The sync groups in which a member has a fault that no role check causes.
+    broken_groups: HashSet<&'a str>,
 }
 
 impl<'a> RoleFailures<'a> {
     pub(super) fn new(cache: &'a StateCache) -> Self {
-        let mut found = Self { roles: &cache.description().role_checks, by_group: HashMap::new() };
-        for described in &cache.description().instances {
-            let Some(group) = &described.group else { continue };
-            let Some(status) = cache.status_of(described) else { continue };
-            for fault in status.faults.iter().filter(|fault| !matches!(fault, Fault::SyncGroup(_))) {
-                let checks = found.causes_of(fault);
-                found.by_group.entry(group).or_default().extend(checks);
+        let roles = &cache.description().role_checks;
+        let mut found = Self { roles, by_group: HashMap::new(), broken_groups: HashSet::new() };
+        if !found.has_role_checks() {
+            return found;
+        }
+
+        for (described, status) in cache.instances() {
+            let Some(group) = described.group.as_deref() else { continue };
+            for fault in &status.faults {
+                if let Some(check) = found.cause_of(fault) {
+                    found.by_group.entry(group).or_default().insert(check);
+                } else if !matches!(fault, Fault::SyncGroup(_)) {
+                    found.broken_groups.insert(group);
+                }
             }
         }
         found
     }
 
+    /// Whether the configuration has any check with `selects_role`.
+    pub(super) fn has_role_checks(&self) -> bool {
+        !self.roles.scripts.is_empty() || !self.roles.files.is_empty()
+    }
+
     /// Returns the role checks that put an instance into FAULT or lower its priority.
     pub(super) fn of(&self, status: &InstanceStatus) -> BTreeSet<Failure> {
-        let mut checks: BTreeSet<Failure> =
-            status.faults.iter().flat_map(|fault| self.causes_of(fault)).collect();
+        let mut checks = BTreeSet::new();
+        for fault in &status.faults {
+            checks.extend(self.cause_of(fault));
+            if let Fault::SyncGroup(group) = fault
+                && let Some(of_group) = self.by_group.get(&**group)
+            {
+                checks.extend(of_group.iter().cloned());
+            }
+        }
         checks.extend(status.penalties.iter().filter_map(|tracked| self.role_check(tracked)));
         checks
     }
 
-    /// Whether an instance is in FAULT only because of role checks.
-    pub(super) fn explain_fault(&self, status: &InstanceStatus) -> bool {
-        !status.faults.is_empty() && status.faults.iter().all(|fault| !self.causes_of(fault).is_empty())
+    /// Returns the faults that an instance would have if all role checks passed.
+    pub(super) fn remaining_faults(
+        &self,
+        described: &InstanceDescription,
+        status: &InstanceStatus,
+    ) -> Vec<Fault> {
+        let mut remaining = status.faults.clone();
+        remaining.retain(|fault| match fault {
+            Fault::SyncGroup(group) => !self.by_group.contains_key(&**group),
+            _ => self.cause_of(fault).is_none(),
+        });
+        if remaining.is_empty()
+            && status.state == State::Fault
+            && let Some(group) = described.group.as_deref()
+            && self.broken_groups.contains(group)
+        {
+            remaining.push(Fault::SyncGroup(group.into()));
+        }
+        remaining
     }
 
-    /// Returns the role checks that cause `fault`.
-    pub(super) fn causes_of(&self, fault: &Fault) -> BTreeSet<Failure> {
-        let tracked = match fault {
-            Fault::Script(name) | Fault::Probes(name) => Tracked::Script(name.clone()),
-            Fault::File(name) => Tracked::File(name.clone()),
-            Fault::SyncGroup(group) => return self.by_group.get(&**group).cloned().unwrap_or_default(),
-            _ => return BTreeSet::new(),
-        };
-        self.role_check(&tracked).into_iter().collect()
+    /// Returns the role check of the instance itself that causes `fault`.
+    fn cause_of(&self, fault: &Fault) -> Option<Failure> {
+        match fault {
+            Fault::Script(name) | Fault::Probes(name) => self.role_check(&Tracked::Script(name.clone())),
+            Fault::File(name) => self.role_check(&Tracked::File(name.clone())),
+            _ => None,
+        }
     }
 
     /// Returns the failure of `tracked`, if that is a role check.
     pub(super) fn role_check(&self, tracked: &Tracked) -> Option<Failure> {
-        match tracked {
-            Tracked::Script(name) if self.roles.scripts.contains(name) => Some(Failure::Check(name.clone())),
-            Tracked::File(name) if self.roles.files.contains(name) => {
-                Some(Failure::TrackedFile(name.clone()))
-            }
-            _ => None,
-        }
+        let is_role_check = match tracked {
+            Tracked::Script(name) => self.roles.scripts.contains(name),
+            Tracked::File(name) => self.roles.files.contains(name),
+            _ => false,
+        };
+        is_role_check.then(|| tracked_failure(tracked))
+    }
+}
+
+pub(super) fn tracked_failure(tracked: &Tracked) -> Failure {
+    match tracked.clone() {
+        Tracked::Script(name) => Failure::Check(name),
+        Tracked::Interface(name) => Failure::Interface(name),
+        Tracked::File(name) => Failure::TrackedFile(name),
+        Tracked::Process(name) => Failure::TrackedProcess(name),
+        Tracked::Bfd(name) => Failure::BfdSession(name),
     }
 }
