@@ -5,9 +5,9 @@ use vrrpd_proto::engine::Tracked;
 use vrrpd_proto::takeover::fence::describe_wait;
 
 use super::format::duration;
+use super::state_tones::StateTones;
 use super::style::{Style, Tone};
 use super::table::{Cell, align};
-use super::vips::SplitBrains;
 use super::{admin, services};
 use crate::api::{Instance, Node};
 
@@ -17,15 +17,12 @@ pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     }
 
     let header = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID", ""];
-    let split_brains = SplitBrains::of(&node.vips);
+    let state_tones = StateTones::of_node(node);
     let mut rows = vec![Vec::from(header.map(Cell::heading))];
     for instance in &node.instances {
         let mut row = vec![
             Cell::new(instance.name.clone(), Tone::Plain),
-            Cell::new(
-                instance.state.to_ascii_uppercase(),
-                split_brains.tone(&instance.name, &instance.state),
-            ),
+            Cell::new(instance.state.to_ascii_uppercase(), state_tones.tone(&instance.name, &instance.state)),
         ];
         row.extend(details(instance, now).map(|text| Cell::new(text, Tone::Plain)));
         rows.push(row);

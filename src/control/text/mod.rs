@@ -10,12 +10,13 @@ pub(crate) mod monitors;
 pub(crate) mod nodes;
 pub(crate) mod problems;
 pub(crate) mod services;
+pub(crate) mod state_tones;
 mod status;
 mod style;
 mod table;
 #[cfg(test)]
 mod tests;
-pub(crate) mod vips;
+mod vips;
 pub(crate) mod virtual_servers;
 mod watch;
 mod why;

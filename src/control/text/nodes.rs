@@ -8,9 +8,10 @@ use vrrpd_model::text::visible;
 
 use super::format::paragraphs;
 use super::problems;
+use super::state_tones::StateTones;
 use super::style::{Style, Tone};
 use super::table::{self, Cell};
-use super::vips::{self, SplitBrains};
+use super::vips;
 use crate::api::{ClusterFinding, ClusterNode, ClusterStatus, NodeInstance, Problem};
 use crate::diagnosis::{Diagnosis, Evidence, is_conflict};
 
@@ -23,18 +24,18 @@ const MAX_FINDINGS_PER_KIND: usize = 10;
 pub(crate) struct States<'c> {
     node: &'c ClusterNode,
     instances: HashMap<&'c str, &'c NodeInstance>,
-    split_brains: Rc<SplitBrains<'c>>,
+    state_tones: Rc<StateTones<'c>>,
 }
 
 impl<'c> States<'c> {
     /// Returns the states of each node of `cluster`.
     pub(crate) fn of_all(cluster: &'c ClusterStatus) -> Vec<Self> {
-        let split_brains = Rc::new(SplitBrains::of(&cluster.vips));
+        let state_tones = Rc::new(StateTones::of_cluster(cluster));
         let mut all = Vec::new();
         for node in &cluster.nodes {
             let instances =
                 node.instances.iter().map(|instance| (instance.name.as_str(), instance)).collect();
-            all.push(Self { node, instances, split_brains: Rc::clone(&split_brains) });
+            all.push(Self { node, instances, state_tones: Rc::clone(&state_tones) });
         }
         all
     }
@@ -58,7 +59,7 @@ impl<'c> States<'c> {
         if instance.maintenance {
             (text + " (maintenance)", Tone::Warning)
         } else {
-            (text, self.split_brains.tone(name, &instance.state))
+            (text, self.state_tones.tone(name, &instance.state))
         }
     }
 

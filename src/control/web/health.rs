@@ -8,7 +8,7 @@ use super::table::{TIME_FORMAT, badge, class, not_shown};
 use crate::api::{Node, Verdict};
 use crate::diagnosis::{Diagnosis, RootCause, VipLine};
 use crate::text::format::duration;
-use crate::text::vips::SplitBrains;
+use crate::text::state_tones::StateTones;
 use crate::text::{Tone, problems};
 
 /// Writes the page header: the node's name and verdict, the number of instances in each state, and the verdicts on the VIPs.
@@ -35,12 +35,12 @@ pub(super) fn verdict(
 }
 
 fn state_counts(out: &mut Html, node: &Node) {
-    let split_brains = SplitBrains::of(&node.vips);
+    let state_tones = StateTones::of_node(node);
     for state in ["master", "backup", "fault", "init"] {
         let instances = node.instances.iter().filter(|instance| instance.state == state);
-        let tones: Vec<Tone> = instances.map(|instance| split_brains.tone(&instance.name, state)).collect();
-        if !tones.is_empty() {
-            let tone = if tones.contains(&Tone::Critical) { Tone::Critical } else { Tone::of_state(state) };
+        let tones: Vec<Tone> = instances.map(|instance| state_tones.tone(&instance.name, state)).collect();
+        if let Some(&first) = tones.first() {
+            let tone = if tones.contains(&Tone::Critical) { Tone::Critical } else { first };
             badge(out, tone, &format!("{} {}", tones.len(), state.to_ascii_uppercase()));
         }
     }

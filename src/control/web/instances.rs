@@ -7,7 +7,7 @@ use super::table::{name_cell, section, since_cell, state_cell, state_cell_with_t
 use crate::api::{Change, Instance, Node, takeovers};
 use crate::privacy::Audience;
 use crate::state::StateCache;
-use crate::text::vips::SplitBrains;
+use crate::text::state_tones::StateTones;
 use crate::text::{self, format};
 
 /// Limit on the VIPs that are listed for one instance.
@@ -21,12 +21,12 @@ pub(super) fn instances(
     now: DateTime<Utc>,
 ) {
     let header = ["Instance", "State", "For", "Virtual IPs", "Master", "Priority", "Reason"];
-    let split_brains = SplitBrains::of(&node.vips);
+    let state_tones = StateTones::of_node(node);
     section(out, "VRRP instances", &header, &node.instances, |out, instance| {
         let interface = instance.interface.as_deref().unwrap_or("no interface");
         let group = instance.group.as_ref().map_or(String::new(), |group| format!(", group {group}"));
         name_cell(out, &instance.name, &format!("{interface}, VRID {}{group}", instance.vrid));
-        state_cell_with_tone(out, &instance.state, split_brains.tone(&instance.name, &instance.state));
+        state_cell_with_tone(out, &instance.state, state_tones.tone(&instance.name, &instance.state));
         since_cell(out, Some(instance.since), now);
         vips_cell(out, instance);
         let master = match &instance.master {
