@@ -21,7 +21,7 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         _ if !needs_summary => return detail.to_owned(),
         "start" => "the instance started",
         "stop" => "vrrpd was stopped",
-        "silence" => "no adverts arrived from a MASTER",
+        "silence" => "no valid adverts arrived from a MASTER",
         "preempted" => "this node preempted a lower-priority MASTER",
         "release" => "the previous MASTER released the VIP",
         "better_master" => "a higher-priority node took over",

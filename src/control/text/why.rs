@@ -149,7 +149,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
     let Some(master) = &instance.master else {
         let is_waiting = instance.waits_for.is_some() || instance.missing_lease.is_some();
         let is_listening = instance.takes_over_after.is_some() && !is_waiting;
-        return is_listening.then(|| "No advert from a MASTER has arrived yet".to_owned());
+        return is_listening.then(|| "No valid advert from a MASTER has arrived yet".to_owned());
     };
     let condition = match instance.takes_over_after {
         _ if master.is_self || instance.state == "fault" => return None,
