@@ -75,10 +75,10 @@ impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::MasterDown(silent, Some(from)) => {
-                write!(f, "no advert from {from} for {:.3} s", silent.as_secs_f64())
+                write!(f, "no valid advert from {from} for {:.3} s", silent.as_secs_f64())
             }
             Self::MasterDown(silent, None) => {
-                write!(f, "no advert from a master for {:.3} s", silent.as_secs_f64())
+                write!(f, "no valid advert from a master for {:.3} s", silent.as_secs_f64())
             }
             Self::Preempted(from, priority) => write!(f, "{from} had the lower priority {priority}"),
             Self::Release(from) => write!(f, "{from} resigned with priority 0"),

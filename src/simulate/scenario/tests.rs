@@ -134,7 +134,7 @@ fn the_report_renders_as_text_json_and_svg() {
     let text = report.text();
     for line in [
         "-- a loses power --",
-        "<b>  web MASTER  no advert from 169.254.0.1 for 3.609 s",
+        "<b>  web MASTER  no valid advert from 169.254.0.1 for 3.609 s",
         "<b>  runs /bin/tell INSTANCE web MASTER 100",
         "met: one-owner: no split brain",
     ] {

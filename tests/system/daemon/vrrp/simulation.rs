@@ -193,7 +193,7 @@ fn predict(texts: &[String; 2], directory: &Path) -> Prediction {
         whole.entry((node, name)).or_default().push(state);
     }
     let waited = |change: &Value| {
-        let why = change["reason"].as_str()?.strip_suffix(" s")?.rsplit_once("no advert from ")?.1;
+        let why = change["reason"].as_str()?.strip_suffix(" s")?.rsplit_once("no valid advert from ")?.1;
         why.rsplit(' ').next()?.parse::<f64>().ok()
     };
     // A sync group takes over when the timer of its first member expires.
