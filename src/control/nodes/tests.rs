@@ -177,7 +177,7 @@ fn advice_depends_on_what_is_known_about_the_other_nodes() {
     for (states, expected) in [
         ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1, and then repair"),
         ("backup +silence, ?", "Add the instance on the node that is MASTER of its sync group"),
-        ("fault a +silence, ?", "Repair what"),
+        ("fault a +silence, ?", "Repair any one"),
         ("master a +lasting, backup a", "is failing on lb1. Repair"),
         ("backup maintenance +silence, ?", "on lb1 if no other node has the VIP"),
         ("master, backup maintenance +silence", "lb2 is in maintenance and receives no adverts"),
@@ -602,7 +602,7 @@ fn failed_real_servers_are_no_reason_for_a_switchover() {
     master.instances[0].failing.push(Failure::Quorum("192.0.2.100:80/tcp".to_owned()));
     let views = views([Some(master), Some(backup)]);
     let vip = Assessment::of(&views).vips.remove(0);
-    assert_eq!(vip.remedy.unwrap(), "Repair what `vrrpd status` reports on lb1.");
+    assert_eq!(vip.remedy.unwrap(), "Repair the failure on lb1.");
 }
 
 /// Returns a configuration with `web` and `db` in the sync group `both`.

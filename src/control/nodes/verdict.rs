@@ -317,7 +317,7 @@ impl<'a> VerdictBuilder<'a> {
         } else if self.router.members().all(|member| member.report.fails_only_role_checks()) {
             "Give one node the role, so that its check with `selects_role` passes."
         } else {
-            "Repair what `vrrpd status` reports on any of the nodes."
+            "Repair any one of the nodes, so that it can take the VIP."
         };
         advice.to_owned()
     }
@@ -357,7 +357,7 @@ fn waits_for_sync_group(backup: &InstanceReport) -> bool {
 fn repair_advice(master: &InstanceReport, label: &str) -> String {
     let restore =
         if master.has_broken_table() { " `vrrpd reload` there undoes changes by `ipvsadm`." } else { "" };
-    format!("Repair what `vrrpd status` reports on {label}.{restore}")
+    format!("Repair the failure on {label}.{restore}")
 }
 
 /// Returns the argument that selects `instance` in a command.
