@@ -83,21 +83,12 @@ impl<'a> RoleFailures<'a> {
 
     /// Returns the role check of the instance itself that causes `fault`.
     fn cause_of(&self, fault: &Fault) -> Option<Failure> {
-        match fault {
-            Fault::Script(name) | Fault::Probes(name) => self.role_check(&Tracked::Script(name.clone())),
-            Fault::File(name) => self.role_check(&Tracked::File(name.clone())),
-            _ => None,
-        }
+        self.role_check(&Tracked::of_fault(fault)?)
     }
 
     /// Returns the failure of `tracked`, if that is a role check.
     pub(super) fn role_check(&self, tracked: &Tracked) -> Option<Failure> {
-        let is_role_check = match tracked {
-            Tracked::Script(name) => self.roles.scripts.contains(name),
-            Tracked::File(name) => self.roles.files.contains(name),
-            _ => false,
-        };
-        is_role_check.then(|| tracked_failure(tracked))
+        tracked.is_role_check(self.roles).then(|| tracked_failure(tracked))
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{Route, Rule, Transport, VirtualAddress, VrrpInstance};
+use vrrpd_model::config::{RoleChecks, Route, Rule, Transport, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Priority, Weight};
 
 use super::index::Index;
@@ -33,6 +33,35 @@ pub enum Tracked {
     File(String),
     Process(String),
     Bfd(String),
+}
+
+impl Tracked {
+    /// Returns the tracked object that causes `fault`, if any does.
+    pub fn of_fault(fault: &Fault) -> Option<Self> {
+        Some(match fault {
+            Fault::InterfaceMissing(name) | Fault::InterfaceDown(name) => Self::Interface(name.to_string()),
+            Fault::Script(name) | Fault::Probes(name) => Self::Script(name.clone()),
+            Fault::File(name) => Self::File(name.clone()),
+            Fault::Process(name) => Self::Process(name.clone()),
+            Fault::Bfd { name, .. } => Self::Bfd(name.clone()),
+            Fault::NoMulticast(_)
+            | Fault::NoSource
+            | Fault::NoPeers
+            | Fault::SocketFailed
+            | Fault::CannotBalance(_)
+            | Fault::SyncGroup(_)
+            | Fault::AuthenticationUnusable => return None,
+        })
+    }
+
+    /// Whether the object has `selects_role`.
+    pub fn is_role_check(&self, roles: &RoleChecks) -> bool {
+        match self {
+            Self::Script(name) => roles.scripts.contains(name),
+            Self::File(name) => roles.files.contains(name),
+            Self::Interface(_) | Self::Process(_) | Self::Bfd(_) => false,
+        }
+    }
 }
 
 /// The state of the host that determines one instance's priority and faults.

@@ -28,11 +28,7 @@ pub(super) struct Impairment {
 
 impl Impairment {
     pub(super) fn is_role_check(&self, roles: &RoleChecks) -> bool {
-        match &self.source {
-            Source::Tracked(Tracked::Script(name)) => roles.scripts.contains(name),
-            Source::Tracked(Tracked::File(name)) => roles.files.contains(name),
-            Source::Tracked(_) | Source::Instance(_) => false,
-        }
+        matches!(&self.source, Source::Tracked(tracked) if tracked.is_role_check(roles))
     }
 }
 
@@ -84,18 +80,5 @@ impl Impairments {
 }
 
 fn source_of(fault: &Fault) -> Source {
-    Source::Tracked(match fault {
-        Fault::InterfaceMissing(name) | Fault::InterfaceDown(name) => Tracked::Interface(name.to_string()),
-        Fault::Script(name) | Fault::Probes(name) => Tracked::Script(name.clone()),
-        Fault::File(name) => Tracked::File(name.clone()),
-        Fault::Process(name) => Tracked::Process(name.clone()),
-        Fault::Bfd { name, .. } => Tracked::Bfd(name.clone()),
-        Fault::NoMulticast(_)
-        | Fault::NoSource
-        | Fault::NoPeers
-        | Fault::SocketFailed
-        | Fault::CannotBalance(_)
-        | Fault::SyncGroup(_)
-        | Fault::AuthenticationUnusable => return Source::Instance(fault.clone()),
-    })
+    Tracked::of_fault(fault).map_or_else(|| Source::Instance(fault.clone()), Source::Tracked)
 }
