@@ -115,6 +115,16 @@ mod tests {
     }
 
     #[test]
+    fn free_text_is_hidden_by_default() {
+        for check in ["UDP_CHECK {\npayload hunter2\n}", "HTTP_GET { url {\nregex hunter2 x\n}\n}"] {
+            let text =
+                format!("virtual_server 192.0.2.1 80 {{ real_server 192.0.2.2 80 {{ {check}\n}}\n}}\n");
+            let shown = messages(&text);
+            assert!(!shown.is_empty() && !shown.contains("hunter2"), "{check}: {shown}");
+        }
+    }
+
+    #[test]
     fn no_part_of_a_value_that_may_be_secret_is_quoted() {
         let lines = [
             "interval https://10.0.0.9/hunter2",
@@ -131,6 +141,7 @@ mod tests {
     #[test]
     fn ordinary_values_and_suggested_keywords_are_quoted() {
         for (line, expected) in [
+            ("probe tcp db.example.com:80", "db.example.com"),
             ("interval stopwatch", "`stopwatch`"),
             ("probe http://127.0.0.1/ staus 200", "`staus`"),
             ("script \"/bin/true", "missing closing `\"`"),

@@ -23,9 +23,7 @@ pub(super) static FENCE: Table<FenceDraft> = Table::new(
             d.action = l.choice(&choices, "`reboot` or `off`")?;
             Ok(())
         }),
-        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l))
-            .secret()
-            .non_repeatable(),
+        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
         Row::unique("timeout", "<seconds>", |d, l| {
             // The range is five seconds, the least that a fence agent needs, to one hour.
             const MIN_MICROS: i64 = 5_000_000;

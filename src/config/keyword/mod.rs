@@ -15,6 +15,7 @@ mod iproute;
 mod line;
 mod number;
 mod probe;
+mod quoting;
 mod root;
 mod route;
 mod route_metric;

@@ -8,6 +8,7 @@ use vrrpd_model::config::Command;
 use vrrpd_model::text::nearest;
 
 use super::line::{Line, LineResult, Rejected};
+use super::quoting::Quoting;
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
@@ -100,8 +101,7 @@ pub(super) struct Keyword<D: 'static> {
     bare: Bare,
     /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
-    /// The keyword's arguments and block may contain secrets, so public messages must not quote them.
-    is_secret: bool,
+    quoting: Quoting,
     /// For a deprecated keyword, the advice in its warning.
     deprecation: Option<&'static str>,
     /// Called when the keyword's block is opened, before its content is parsed.
@@ -110,7 +110,16 @@ pub(super) struct Keyword<D: 'static> {
 
 impl<D> Keyword<D> {
     const fn new(name: &'static str, usage: &'static str, takes: Syntax<D>, bare: Bare) -> Self {
-        Self { name, usage, takes, bare, once: false, is_secret: false, deprecation: None, opened: None }
+        Self {
+            name,
+            usage,
+            takes,
+            bare,
+            once: false,
+            quoting: Quoting::ByUsage,
+            deprecation: None,
+            opened: None,
+        }
     }
 
     pub(super) const fn flag(name: &'static str, set: fn(&mut D)) -> Self {
@@ -154,9 +163,7 @@ impl<D> Keyword<D> {
 
     /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
     pub(super) const fn script(name: &'static str, set: fn(&mut D, Option<Box<Located<Command>>>)) -> Self {
-        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal)
-            .non_repeatable()
-            .secret()
+        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal).non_repeatable()
     }
 
     pub(super) const fn entries(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
@@ -204,9 +211,15 @@ impl<D> Keyword<D> {
         self
     }
 
-    /// Keeps the keyword's arguments and block out of public messages.
+    /// Keeps the keyword's arguments and block out of public messages, although its usage shows no free text.
     pub(super) const fn secret(mut self) -> Self {
-        self.is_secret = true;
+        self.quoting = Quoting::Forbidden;
+        self
+    }
+
+    /// Lets public messages quote the keyword's arguments, although its usage shows free text.
+    pub(super) const fn quotable(mut self) -> Self {
+        self.quoting = Quoting::Allowed;
         self
     }
 
@@ -259,6 +272,13 @@ impl<D> Keyword<D> {
     }
 }
 
+/// A row in the lookup index of a [`Table`].
+struct IndexedRow<D: 'static> {
+    row: &'static Keyword<D>,
+    /// The result of [`Quoting::allows`], which is too slow to call for every line.
+    is_quotable: bool,
+}
+
 /// The keywords that are allowed in one type of configuration block.
 pub(super) struct Table<D: 'static> {
     /// Path of the configuration block that these keywords belong to, or `/` for the top level.
@@ -268,7 +288,7 @@ pub(super) struct Table<D: 'static> {
     shared: &'static [&'static [Keyword<D>]],
     reuse_test: Option<fn(&[Statement]) -> bool>,
     /// The keywords grouped by the length of their names, for fast lookup.
-    by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
+    by_length: OnceLock<Vec<Vec<IndexedRow<D>>>>,
 }
 
 impl<D> Table<D> {
@@ -294,16 +314,20 @@ impl<D> Table<D> {
         self.keywords.iter().chain(self.shared.iter().copied().flatten())
     }
 
-    fn find(&self, name: &str) -> Option<&'static Keyword<D>> {
+    fn index(&self) -> Vec<Vec<IndexedRow<D>>> {
+        let longest = self.rows().map(|row| row.name.len()).max().unwrap_or_default();
+        let mut by_length: Vec<Vec<IndexedRow<D>>> = (0..=longest).map(|_| Vec::new()).collect();
+        for row in self.rows() {
+            by_length[row.name.len()].push(IndexedRow { row, is_quotable: row.quoting.allows(row.usage) });
+        }
+        by_length
+    }
+
+    fn find(&self, name: &str) -> Option<&IndexedRow<D>> {
         // Few keywords have the same length, and a large file needs a lookup for every line.
-        let by_length = self.by_length.get_or_init(|| {
-            let longest = self.rows().map(|row| row.name.len()).max().unwrap_or_default();
-            let of_length = |length| self.rows().filter(|row| row.name.len() == length).collect();
-            (0..=longest).map(of_length).collect()
-        });
+        let same_length = self.by_length.get_or_init(|| self.index()).get(name.len())?;
         let first = name.as_bytes().first();
-        let has_name = |row: &&Keyword<D>| row.name.as_bytes().first() == first && row.name == name;
-        by_length.get(name.len())?.iter().copied().find(has_name)
+        same_length.iter().find(|found| found.row.name.as_bytes().first() == first && found.row.name == name)
     }
 
     pub(super) fn contains(&self, name: &str) -> bool {
@@ -357,7 +381,7 @@ impl<D> Table<D> {
         if stray {
             return;
         }
-        let Some(row) = self.find(word) else {
+        let Some(&IndexedRow { row, is_quotable }) = self.find(word) else {
             // The block may be a misspelled `authentication`.
             for child in statement.children() {
                 mark_secret(child, context);
@@ -366,7 +390,7 @@ impl<D> Table<D> {
                 .problems
                 .add(statement.position(), self.unknown(statement, context.block_of_keyword));
         };
-        if row.is_secret {
+        if !is_quotable {
             mark_secret(statement, context);
         }
         if row.once {
@@ -452,7 +476,7 @@ fn entries<D>(set: Parser<D>, statement: &Statement, draft: &mut D, line: &mut L
 
 impl<D> Shapes for Table<D> {
     fn shape(&self, keyword: &str) -> Option<Shape> {
-        self.find(keyword).map(Keyword::shape)
+        self.find(keyword).map(|found| found.row.shape())
     }
 
     fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {

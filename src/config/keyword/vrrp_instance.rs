@@ -146,9 +146,11 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::entries("track_interface", "{ <interface> [weight <n> [reverse]] ... }", |d, l| {
             track::interface(&mut d.tracks.interfaces, l)
         }),
+        // Here, `<script>` is the name of a `vrrp_script`.
         Row::entries("track_script", "{ <script> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::script(&mut d.tracks.scripts, || Tracker::Instance(d.name.value.clone()), l)
-        }),
+        })
+        .quotable(),
         Row::entries("track_file", "{ <file> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::file(&mut d.tracks.files, l)
         }),

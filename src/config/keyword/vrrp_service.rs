@@ -21,9 +21,7 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
     "vrrp_service",
     &[
         Row::unique("agent", "ocf:<provider>:<type>|systemd:<unit>|<path>", agent),
-        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l))
-            .secret()
-            .non_repeatable(),
+        Row::entries("params", "{ <name> <value> ... }", |d, l| param(&mut d.params, l)).non_repeatable(),
         Row::unique("start_timeout", "<seconds>", |d, l| {
             d.start_timeout = Some(timeout(l)?);
             Ok(())

@@ -25,7 +25,7 @@ pub(crate) struct Source<'l> {
     pub(crate) line: &'l str,
     /// The keyword whose arguments were being parsed. `None` for a problem that validation has found.
     pub(crate) keyword: Option<&'static str>,
-    /// Whether the keyword tables declare the values on the line secret.
+    /// Whether the keyword tables forbid quoting the values on the line.
     pub(crate) is_secret: bool,
 }
 
