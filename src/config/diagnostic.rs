@@ -7,13 +7,13 @@ use crate::secrets::{Disclosure, MASK, is_keyword};
 
 /// A configuration problem, with what may be shown of it.
 #[derive(Clone, Copy, Debug)]
-pub struct Diagnostic<'r> {
+pub struct ConfigDiagnostic<'r> {
     problem: &'r Problem,
     is_harmful: bool,
     disclosure: &'r Disclosure,
 }
 
-impl<'r> Diagnostic<'r> {
+impl<'r> ConfigDiagnostic<'r> {
     /// A problem without a classification counts as harmful and secret.
     pub(crate) fn new(problem: &'r Problem, classification: Option<&'r Classification>) -> Self {
         match classification {

@@ -70,7 +70,7 @@ mod vanished_tests;
 mod variable_hint;
 
 pub use self::consequence::{Class, Consequence};
-pub use self::diagnostic::Diagnostic;
+pub use self::diagnostic::ConfigDiagnostic;
 pub use self::digest::digest;
 pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};

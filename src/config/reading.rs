@@ -3,7 +3,7 @@
 use vrrpd_model::config::Model;
 
 use super::consequence::{Class, Consequence};
-use super::diagnostic::Diagnostic;
+use super::diagnostic::ConfigDiagnostic;
 use super::incremental::Origin;
 use super::problem::{Classification, Problem, Problems};
 use super::problem_kind::ProblemKind;
@@ -112,14 +112,14 @@ impl<M> Reading<M> {
     /// Returns the problems because of which the daemon does not do what the configuration asks for: disabled scripts,
     /// and errors other than those that only report a default or a setting that cannot apply.
     pub fn harmful_problems(&self) -> impl Iterator<Item = &Problem> {
-        self.diagnostics().filter(Diagnostic::is_harmful).map(|diagnostic| diagnostic.problem())
+        self.diagnostics().filter(ConfigDiagnostic::is_harmful).map(|diagnostic| diagnostic.problem())
     }
 
     /// Returns the problems with the forms in which the daemon may show them. This is not stable API.
     #[doc(hidden)]
-    pub fn diagnostics(&self) -> impl Iterator<Item = Diagnostic<'_>> {
+    pub fn diagnostics(&self) -> impl Iterator<Item = ConfigDiagnostic<'_>> {
         let problems = self.problems.iter().enumerate();
-        problems.map(|(index, problem)| Diagnostic::new(problem, self.classifications.get(index)))
+        problems.map(|(index, problem)| ConfigDiagnostic::new(problem, self.classifications.get(index)))
     }
 
     /// Removes the warnings that do not apply to a daemon that runs under the name `keepalived`.

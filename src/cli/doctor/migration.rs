@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::{Consequence, Diagnostic, Level, Problem, ProblemKind, Request, Setting, lint, read};
+use vrrpd_config::{
+    ConfigDiagnostic, Consequence, Level, Problem, ProblemKind, Request, Setting, lint, read,
+};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
@@ -297,7 +299,7 @@ impl Search<'_> {
 
         let interfaces = self.model.instances.iter().filter_map(|instance| instance.interface.as_ref());
         let examined: Vec<_> = interfaces.map(|name| format!("`{name}`")).collect();
-        for diagnostic in reading.diagnostics().filter(Diagnostic::is_harmful) {
+        for diagnostic in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
             let problem = diagnostic.problem();
             if !self.is_left_out(problem, &examined)
                 && let Some(lint) = lint::find(problem.code)
@@ -340,7 +342,7 @@ impl Search<'_> {
 }
 
 /// Returns the message of a configuration error, or only its `title` if the message may quote a password.
-fn error_text(diagnostic: Diagnostic<'_>, title: &str) -> String {
+fn error_text(diagnostic: ConfigDiagnostic<'_>, title: &str) -> String {
     if !diagnostic.is_hidden() {
         return diagnostic.public_message();
     }

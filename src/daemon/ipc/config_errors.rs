@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{Consequence, Diagnostic, Reading, digest};
+use vrrpd_config::{ConfigDiagnostic, Consequence, Reading, digest};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
@@ -104,7 +104,7 @@ impl ConfigErrors {
     /// Selects the errors of a configuration that was read at `now`.
     pub(crate) fn of<M>(reading: &Reading<M>, now: Instant) -> Self {
         let mut entries = Vec::new();
-        for error in reading.diagnostics().filter(Diagnostic::is_harmful) {
+        for error in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
             entries.push(Entry::of(error.problem(), error.public_message(), now));
         }
         Self { entries, text_digest: reading.text_digest() }
