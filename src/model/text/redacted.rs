@@ -37,9 +37,15 @@ impl Redacted {
     }
 
     /// Restores the result of [`Self::full`], which a private JSON file stores in a field of its own.
+    ///
+    /// `is_redacted` is whether the file marks this text as the public form. Releases up to 0.9.0 stored the full form
+    /// in its place, so unmarked text is searched for secrets.
     #[must_use]
-    pub fn with_full(self, full: Option<Secret>) -> Self {
-        Self { public: self.public, full: full.or(self.full) }
+    pub fn restore(self, full: Option<Secret>, is_redacted: bool) -> Self {
+        if is_redacted || full.is_some() {
+            return Self { public: self.public, full };
+        }
+        Self::new(&without_secrets(&self.public), &self.public)
     }
 
     /// Returns the size of both forms in bytes.
@@ -129,12 +135,11 @@ impl Serialize for Redacted {
     }
 }
 
+/// JSON gives the public form. Text from a file needs [`Redacted::restore`], as an older release may have written it.
 impl<'de> Deserialize<'de> for Redacted {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if deserializer.is_human_readable() {
-            // Releases up to 0.9.0 wrote the full form to the history file and the upgrade handover.
-            let stored = String::deserialize(deserializer)?;
-            return Ok(Self::new(&without_secrets(&stored), &stored));
+            return String::deserialize(deserializer).map(Self::from);
         }
 
         let (public, full) = Deserialize::deserialize(deserializer)?;

@@ -34,6 +34,9 @@ struct ServerLine {
     virtual_server: ServerTransition,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     full_detail: Option<Secret>,
+    /// See [`Redacted::restore`].
+    #[serde(default)]
+    redacted: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +53,9 @@ struct InstanceLine {
     cause: Option<Redacted>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     full_cause: Option<Secret>,
+    /// See [`Redacted::restore`].
+    #[serde(default)]
+    redacted: bool,
 }
 
 /// What is wrong with the content of a history file.
@@ -100,12 +106,14 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
                 reason,
                 cause,
                 full_cause,
+                redacted: true,
             })
         }
         Entry::Server(ServerRecord { transition, earlier_run }) => serde_json::to_vec(&ServerLine {
             unix_ms: unix_ms(transition.at, earlier_run),
             full_detail: transition.detail.full(),
             virtual_server: transition,
+            redacted: true,
         }),
     }
 }
@@ -124,17 +132,17 @@ pub(crate) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
 }
 
 fn decode_instance(line: &[u8]) -> Option<Entry> {
-    let InstanceLine { unix_ms, at, name, identity, state, reason, cause, full_cause } =
+    let InstanceLine { unix_ms, at, name, identity, state, reason, cause, full_cause, redacted } =
         serde_json::from_slice(line).ok()?;
-    let cause = cause.map(|cause| cause.with_full(full_cause).visible_within(MAX_TEXT_LEN));
+    let cause = cause.map(|cause| cause.restore(full_cause, redacted).visible_within(MAX_TEXT_LEN));
     let earlier_run = Some(Duration::from_millis(unix_ms));
     Some(Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }))
 }
 
 fn decode_server(line: &[u8]) -> Option<Entry> {
-    let ServerLine { unix_ms, virtual_server: mut transition, full_detail } =
+    let ServerLine { unix_ms, virtual_server: mut transition, full_detail, redacted } =
         serde_json::from_slice(line).ok()?;
-    transition.detail = transition.detail.with_full(full_detail).visible_within(MAX_TEXT_LEN);
+    transition.detail = transition.detail.restore(full_detail, redacted).visible_within(MAX_TEXT_LEN);
     for text in std::iter::once(&mut transition.server).chain(&mut transition.real) {
         *text = visible_within(text, MAX_TEXT_LEN);
     }
@@ -165,7 +173,10 @@ mod tests {
         let lines: Vec<Vec<u8>> = encode(entries.iter().cloned(), Duration::ZERO).collect();
         assert_eq!(decode(&[HEADER, &lines.concat()].concat()), (entries, None));
         let stored = SAMPLE.split_inclusive(|byte| *byte == b'\n').skip(1);
-        let unchanged: Vec<bool> = stored.zip(&lines).map(|(stored, written)| stored == written).collect();
+        let unmarked =
+            lines.iter().map(|line| String::from_utf8_lossy(line).replace(",\"redacted\":true", ""));
+        let unchanged: Vec<bool> =
+            stored.zip(unmarked).map(|(stored, written)| stored == written.as_bytes()).collect();
         assert_eq!(unchanged, [true, true, false, true, true, true]);
     }
 
@@ -179,6 +190,16 @@ mod tests {
         let json: serde_json::Value = serde_json::from_slice(&line).unwrap();
         assert_eq!(json["cause"], "exited with status 1 (output hidden; see the log)");
         assert_eq!(json["full_cause"], full);
+        assert_eq!(decode_instance(&line), Some(entry));
+    }
+
+    #[test]
+    fn text_that_this_release_stored_is_not_searched_for_output() {
+        let mut change = instance_changes(SAMPLE).swap_remove(3);
+        change.cause = Some("the probe timed out: no answer".into());
+        let entry = Entry::Instance(change);
+
+        let line = encode_line(entry.clone(), Duration::ZERO).unwrap();
         assert_eq!(decode_instance(&line), Some(entry));
     }
 

@@ -227,6 +227,8 @@ pub(crate) enum HandoverError {
 
 /// The field of a state change that has its cause with the secrets. Older releases ignore it.
 const FULL_CAUSE: &str = "full_cause";
+/// The field of a state change that marks its cause as the public form. See [`Redacted::restore`].
+const REDACTED: &str = "redacted";
 
 impl Handover {
     /// Stores the history of state changes.
@@ -236,6 +238,7 @@ impl Handover {
             if let Some(full) = change.cause.as_ref().and_then(Redacted::full) {
                 stored[FULL_CAUSE] = full.reveal().into();
             }
+            stored[REDACTED] = true.into();
             self.changes.push(stored);
         }
     }
@@ -246,7 +249,8 @@ impl Handover {
         for stored in std::mem::take(&mut self.changes) {
             let Ok(mut change) = InstanceTransition::deserialize(&stored) else { continue };
             let full = stored[FULL_CAUSE].as_str().map(Secret::new);
-            change.cause = change.cause.map(|cause| cause.with_full(full));
+            let is_redacted = stored[REDACTED].as_bool().unwrap_or(false);
+            change.cause = change.cause.map(|cause| cause.restore(full, is_redacted));
             changes.push(change);
         }
         changes
