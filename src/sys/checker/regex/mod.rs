@@ -3,12 +3,15 @@
 
 mod options;
 mod raw;
+mod search;
 
 use std::time::{Duration, Instant};
 
 use vrrpd_host::resources::blocking;
 
 pub(super) use self::options::Options;
+use self::raw::Pcre2Error;
+pub(super) use self::search::Search;
 use super::deadline::Deadline;
 use super::error::ProbeError;
 
@@ -18,31 +21,6 @@ pub(super) const DEFAULT_KIBIBYTES: u32 = 64 * 1024;
 const SHORT_TEXT: usize = 16 * 1024;
 /// Number of matching steps that the pcre2 crate may take in a whole text.
 const SHORT_TEXT_STEPS: usize = 1_000_000;
-
-/// One search for a pattern in a text.
-#[derive(Clone, Debug)]
-pub(super) struct Search {
-    pub(super) pattern: Vec<u8>,
-    pub(super) options: Options,
-    pub(super) text: Vec<u8>,
-    /// The smallest offset in the text at which a match may start.
-    pub(super) first: usize,
-    /// The largest offset in the text at which a match may start.
-    pub(super) last: Option<usize>,
-    /// The heap limit in KiB.
-    pub(super) kibibytes: u32,
-}
-
-/// Why PCRE2 has no result.
-#[derive(Clone, Copy, Debug)]
-enum Pcre2Error {
-    /// The pattern is invalid at `offset`.
-    Compile { code: i32, offset: usize },
-    /// The search failed on this text, for example by exceeding a limit.
-    Match { code: i32 },
-    /// The search was interrupted at its deadline.
-    TimedOut,
-}
 
 impl Search {
     /// Returns why a pattern does not compile, if it does not.

@@ -9,7 +9,18 @@ use std::time::Instant;
 
 use pcre2_sys as sys;
 
-use super::{Pcre2Error, Search};
+use super::search::Search;
+
+/// Why PCRE2 has no result.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Pcre2Error {
+    /// The pattern is invalid at `offset`.
+    Compile { code: i32, offset: usize },
+    /// The search failed on this text, for example by exceeding a limit.
+    Match { code: i32 },
+    /// The search was interrupted at its deadline.
+    TimedOut,
+}
 
 unsafe extern "C" {
     /// Callouts are the only way to interrupt a search. pcre2-sys links this function, but does not declare it.
