@@ -2,6 +2,7 @@
 //! workers' event loops.
 
 use std::borrow::Cow;
+use std::fmt;
 use std::path::PathBuf;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_host::{AccountError, BadProgram, Identity, Program, find_program};
 use vrrpd_model::config::{
-    Account, Command, GlobalDefs, Model, NotifyScripts, Test, TimedCommand, VirtualServer,
+    Account, Command, Fifo, GlobalDefs, Model, NotifyScripts, Test, TimedCommand, VirtualServer,
 };
 
 /// The shell that runs scripts without a `#!` line.
@@ -53,6 +54,8 @@ pub struct ScriptPermissions {
     /// `use_symlink_paths`: execute a script by its configured path instead of the resolved one.
     symlink_paths: bool,
     known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
+    /// The log line for each disabled command. It names the first keyword that has the command.
+    warnings: Vec<String>,
     /// The validation results for `startup_script` and `shutdown_script`, which no worker runs.
     of_daemon: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
     /// The resolved users of commands and owners of FIFOs.
@@ -70,21 +73,34 @@ impl ScriptPermissions {
     /// Validates the scripts of `model` and of the separately stored virtual `servers`. See [`Self::of`].
     pub fn with_servers<'m>(model: &'m Model, servers: impl IntoIterator<Item = &'m VirtualServer>) -> Self {
         let mut permissions = Self::without_commands(&model.global);
-        let notify = model.instances.iter().map(|instance| instance.notify.as_ref());
-        let scripts = notify
-            .chain(model.sync_groups.iter().map(|group| group.notify.as_ref()))
-            .flat_map(notify_commands);
-        let checks = model.scripts.iter().filter_map(|script| executed(&script.test));
-        let readers = model.global.fifos.iter().filter_map(|fifo| fifo.reader.as_ref());
-        let balancing = servers.into_iter().flat_map(VirtualServer::commands);
-        for command in checks.chain(scripts.map(Cow::Borrowed)) {
-            permissions.add(command);
+        for script in &model.scripts {
+            if let Some(command) = executed(&script.test) {
+                permissions.add(&command, format_args!("vrrp_script {}: script", script.name));
+            }
+        }
+        for instance in &model.instances {
+            for (keyword, command) in notify_commands(&instance.notify) {
+                permissions.add(command, format_args!("vrrp_instance {}: {keyword}", instance.name));
+            }
+        }
+        for group in &model.sync_groups {
+            for (keyword, command) in notify_commands(&group.notify) {
+                permissions.add(command, format_args!("vrrp_sync_group {}: {keyword}", group.name));
+            }
         }
         permissions.vrrp_users =
             permissions.known.values().flatten().map(|one| one.identity.clone()).collect();
-        for command in readers.chain(balancing) {
-            permissions.add(Cow::Borrowed(command));
+
+        for fifo in &model.global.fifos {
+            if let Some(command) = &fifo.reader {
+                permissions.add(command, reader_keyword(fifo));
+            }
         }
+        // Validation has already reported and removed those that cannot run.
+        for command in servers.into_iter().flat_map(VirtualServer::commands) {
+            permissions.add(command, "virtual_server: script");
+        }
+
         let process = &model.global.process;
         for TimedCommand { command, .. } in process.startup.iter().chain(&process.shutdown) {
             permissions.resolve_account(command.account.as_ref());
@@ -97,12 +113,18 @@ impl ScriptPermissions {
         permissions
     }
 
-    fn add(&mut self, command: Cow<'_, Command>) {
-        if !self.known.contains_key(&*command) {
-            self.resolve_account(command.account.as_ref());
-            let result = self.decide(&command);
-            self.known.insert(command.into_owned(), result);
+    /// Validates a command. `origin` is its block and keyword, for the log.
+    fn add(&mut self, command: &Command, origin: impl fmt::Display) {
+        if self.known.contains_key(command) {
+            return;
         }
+
+        self.resolve_account(command.account.as_ref());
+        let result = self.decide(command);
+        if let Err(error) = &result {
+            self.warnings.push(format!("{origin} {command} {error} - disabling"));
+        }
+        self.known.insert(command.clone(), result);
     }
 
     /// Resolves an account once, however many commands name it, since each lookup may take seconds.
@@ -125,6 +147,7 @@ impl ScriptPermissions {
             supplementary_groups,
             symlink_paths,
             known: FxHashMap::default(),
+            warnings: Vec::new(),
             of_daemon: FxHashMap::default(),
             accounts: FxHashMap::default(),
             vrrp_users: FxHashSet::default(),
@@ -189,8 +212,8 @@ impl ScriptPermissions {
 
     /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.
     pub fn log(&self) {
-        for (command, error) in self.refusals() {
-            warn!("Script {command} {error} - disabling");
+        for warning in &self.warnings {
+            warn!("{warning}");
         }
         if self.runs_unchecked_as_root() {
             warn!("SECURITY VIOLATION - scripts are being executed but script_security not enabled.");
@@ -249,7 +272,18 @@ fn is_network_path(path: &str) -> bool {
     path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
 }
 
-fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = &Command> {
+fn reader_keyword(fifo: &Fifo) -> &'static str {
+    if fifo.instances_only {
+        "vrrp_notify_fifo_script"
+    } else if fifo.virtual_servers_only {
+        "lvs_notify_fifo_script"
+    } else {
+        "notify_fifo_script"
+    }
+}
+
+/// Returns each configured notify script with its keyword.
+fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = (&'static str, &Command)> {
     let NotifyScripts {
         master,
         backup,
@@ -263,9 +297,18 @@ fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = &Command> {
         priority_changes: _,
         smtp_alert: _,
     } = scripts;
-    [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
-        .into_iter()
-        .filter_map(Option::as_deref)
+    [
+        ("notify_master", master),
+        ("notify_backup", backup),
+        ("notify_fault", fault),
+        ("notify_stop", stop),
+        ("notify_deleted", deleted),
+        ("notify", every),
+        ("notify_master_rx_lower_pri", master_rx_lower_pri),
+        ("notify_alert", alert),
+    ]
+    .into_iter()
+    .filter_map(|(keyword, command)| Some((keyword, command.as_deref()?)))
 }
 
 #[cfg(test)]
@@ -301,6 +344,24 @@ mod tests {
         assert_eq!(read.known, permissions.known);
         assert_eq!(read.get(&good), permissions.get(&good));
         assert_eq!(read.refusals().map(|(command, _)| command).collect::<Vec<_>>(), [&missing]);
+    }
+
+    #[test]
+    fn a_disabled_script_is_logged_with_its_keyword_and_without_arguments() {
+        let mut model = Model::default();
+        model.global.fifos.push(Fifo {
+            path: "/run/events".to_owned(),
+            account: None,
+            reader: Some(command(&["/nonexistent", "hunter2"], None)),
+            instances_only: true,
+            virtual_servers_only: false,
+        });
+
+        let log = ScriptPermissions::of(&model).warnings.concat();
+        assert!(
+            log.starts_with("vrrp_notify_fifo_script /nonexistent ") && !log.contains("hunter2"),
+            "{log}"
+        );
     }
 
     #[test]

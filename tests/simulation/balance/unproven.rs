@@ -32,7 +32,10 @@ fn failures_are_ignored_with_one_warning_until_the_first_success() {
     assert_eq!(weight(&mut harness), Some(3));
     harness.reload(&config("", ""));
     assert_eq!(weight(&mut harness), Some(3));
-    assert_eq!(harness.log().iter().filter(|line| line.ends_with("only after its first success")).count(), 1);
+    let mut warnings = harness.log();
+    warnings.retain(|line| line.ends_with("only after its first success"));
+    assert_eq!(warnings.len(), 1);
+    assert!(warnings[0].contains("by [/usr/bin/check] failed"), "{warnings:?}");
     harness.passes(&command());
     assert_eq!(weight(&mut harness), Some(3));
     harness.reload(&config("", ""));

@@ -53,10 +53,12 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             log_reason(names, probe, why);
         }
         CheckResult::Ignored { why, is_first: true } => {
+            let ProbeKind::Misc { command, .. } = &probe.kind else { return };
             let why = why.reveal();
             let Names { real, server } = names;
             warn!(
-                "MISC_CHECK for [{real} VS {server}] failed ({why}); it takes effect only after its first success"
+                "MISC_CHECK for [{real} VS {server}] by [{command}] failed ({why}); it takes effect only after \
+                 its first success"
             );
         }
 
