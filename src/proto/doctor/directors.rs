@@ -2,6 +2,7 @@
 //!
 //! The backup balances the connections that the master forwards to it. Those that it sends back loop between the two.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use vrrpd_model::config::Model;
@@ -12,7 +13,7 @@ use super::observation::Observation;
 use super::plan::Destination;
 use super::report::{Finding, InstanceReport};
 use super::shell::{SAVE_SYSCTL, Shell};
-use super::target::{Target, has_vip};
+use super::target::Target;
 use super::traffic::Traffic;
 use crate::track::Interfaces;
 
@@ -20,9 +21,39 @@ use crate::track::Interfaces;
 const DETERMINISTIC_SCHEDULERS: [&str; 4] = ["sh", "mh", "dh", "fo"];
 const BACKUP_ONLY: &str = "net.ipv4.vs.backup_only=1";
 
+/// A virtual server of which this node is also a real server.
+struct Candidate {
+    service: SocketAddr,
+    second_hops: Vec<IpAddr>,
+}
+
+/// The virtual servers whose connections may loop, by address.
+pub(super) struct LoopCandidates(BTreeMap<IpAddr, Vec<Candidate>>);
+
+impl LoopCandidates {
+    pub(super) fn new(model: &Model, interfaces: &Interfaces) -> Self {
+        let mut by_address = BTreeMap::<_, Vec<_>>::new();
+        for server in &model.virtual_servers {
+            // The rule that sets a firewall mark can exempt the other load balancer.
+            let Service::Address { address, port } = server.service else { continue };
+            let second_hops = second_hops(server, interfaces);
+            if !second_hops.is_empty() {
+                let service = SocketAddr::new(address, port);
+                by_address.entry(address).or_default().push(Candidate { service, second_hops });
+            }
+        }
+        Self(by_address)
+    }
+
+    fn on(&self, vip: IpAddr) -> &[Candidate] {
+        self.0.get(&vip).map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
 /// The inputs for the finding about the virtual servers on one instance's VIPs.
 pub(super) struct Directors<'a> {
     pub(super) model: &'a Model,
+    pub(super) candidates: &'a LoopCandidates,
     pub(super) target: &'a Target<'a>,
     pub(super) traffic: &'a Traffic<'a>,
     pub(super) observation: &'a Observation,
@@ -43,17 +74,12 @@ impl Directors<'_> {
 
         let peers = self.peers();
         let mut suspect = None;
-        for server in &self.model.virtual_servers {
-            // The rule that sets a firewall mark can exempt the other load balancer.
-            let Service::Address { address, port } = server.service else { continue };
-            if !has_vip(self.target.settings, address) {
-                continue;
-            }
-
-            let service = SocketAddr::new(address, port);
-            for real in self.second_hops(server) {
+        let vips = self.target.settings.all_addresses();
+        for candidate in vips.flat_map(|vip| self.candidates.on(vip.prefix.address())) {
+            let service = candidate.service;
+            for &real in &candidate.second_hops {
                 let is_peer = peers.contains(&real);
-                if is_peer && self.is_on_loopback(address) {
+                if is_peer && self.is_on_loopback(service.ip()) {
                     report.findings.push(self.finding(service, real));
                     return;
                 }
@@ -70,28 +96,6 @@ impl Directors<'_> {
                 self.remedy()
             ));
         }
-    }
-
-    /// Returns the real servers to which this node may pass on a connection that it has received as a real server.
-    fn second_hops(&self, server: &VirtualServer) -> Vec<IpAddr> {
-        if server.scheduler.as_deref().is_some_and(|name| DETERMINISTIC_SCHEDULERS.contains(&name)) {
-            return Vec::new();
-        }
-
-        let mut is_real_server = false;
-        let mut others = Vec::new();
-        for real in &server.real_servers {
-            let is_direct = real.forwarding.or(server.forwarding) == Some(Forwarding::Direct);
-            if !is_direct || real.weight.unwrap_or(server.weight) == 0 {
-                continue;
-            }
-            if self.interfaces.holding(real.address).is_some() {
-                is_real_server = true;
-            } else {
-                others.push(real.address);
-            }
-        }
-        if is_real_server { others } else { Vec::new() }
     }
 
     /// Returns the known addresses of the cluster's nodes. A multicast master without `nodes` knows none.
@@ -138,4 +142,26 @@ impl Directors<'_> {
             settings.name
         )
     }
+}
+
+/// Returns the real servers to which this node may pass on a connection that it has received as a real server.
+fn second_hops(server: &VirtualServer, interfaces: &Interfaces) -> Vec<IpAddr> {
+    if server.scheduler.as_deref().is_some_and(|name| DETERMINISTIC_SCHEDULERS.contains(&name)) {
+        return Vec::new();
+    }
+
+    let mut is_real_server = false;
+    let mut others = Vec::new();
+    for real in &server.real_servers {
+        let is_direct = real.forwarding.or(server.forwarding) == Some(Forwarding::Direct);
+        if !is_direct || real.weight.unwrap_or(server.weight) == 0 {
+            continue;
+        }
+        if interfaces.holding(real.address).is_some() {
+            is_real_server = true;
+        } else {
+            others.push(real.address);
+        }
+    }
+    if is_real_server { others } else { Vec::new() }
 }

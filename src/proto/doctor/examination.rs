@@ -10,7 +10,7 @@ use vrrpd_model::units::{Family, IfIndex, IfName};
 use super::addresses::{Addresses, VipContext};
 use super::code::Code;
 use super::delivery::Delivery;
-use super::directors::Directors;
+use super::directors::{Directors, LoopCandidates};
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{Destination, Endpoint, Plan};
 use super::report::{InstanceReport, Report, Unchecked};
@@ -52,6 +52,7 @@ struct Evidence<'a> {
     vips: VipContext,
     services: Services<'a>,
     subnets: Subnets,
+    loop_candidates: LoopCandidates,
     shell: Shell<'a>,
 }
 
@@ -126,6 +127,7 @@ impl<'a> Examination<'a> {
             vips: VipContext::new(self.interfaces, observation, owned),
             services: Services::new(self.model, observation),
             subnets: Subnets::new(self.model, self.interfaces),
+            loop_candidates: LoopCandidates::new(self.model, self.interfaces),
             shell,
         };
 
@@ -224,7 +226,9 @@ impl<'a> Examination<'a> {
             mismatch::explain(target, traffic, observation, &mut report);
         }
         self.diagnose_access(target, evidence, holds_vip, &mut report);
-        Directors { model: self.model, target, traffic, observation, interfaces, shell }.add_to(&mut report);
+        let candidates = &evidence.loop_candidates;
+        Directors { model: self.model, candidates, target, traffic, observation, interfaces, shell }
+            .add_to(&mut report);
         report
     }
 
