@@ -1,11 +1,10 @@
 //! Which problem accounts for which other problem, finding or verdict of the same instance.
 
+use vrrpd_proto::doctor::relations;
+pub(super) use vrrpd_proto::doctor::relations::EFFECTS;
 use vrrpd_proto::health::{Code, Severity};
 
 use crate::api::{Problem, VipVerdict};
-
-/// The codes that another problem can account for. None of them accounts for another.
-pub(super) const EFFECTS: [Code; 3] = [Code::SplitBrain, Code::NoStandby, Code::ConfigDrift];
 
 /// What becomes of the remedy of a verdict once a problem accounts for the verdict.
 #[derive(Clone, Copy, Debug)]
@@ -21,16 +20,7 @@ pub(super) enum VerdictRemedy {
 /// Whether `cause` accounts for the problem or finding `effect`.
 pub(super) fn explains(cause: &Problem, effect: Code) -> bool {
     let Some(code) = Code::from_name(&cause.code) else { return false };
-    // As warnings, these codes stand for conditions under which the election works.
-    let breaks_election = cause.severity == Severity::Critical;
-    match (code, effect) {
-        (Code::ConfigMismatch | Code::VridMismatch, Code::ConfigDrift) => true,
-        (Code::ConfigMismatch | Code::VridMismatch, Code::SplitBrain | Code::NoStandby)
-        | (Code::AdvertsBlocked | Code::AdvertSendFailed | Code::DuplicateAddress, Code::SplitBrain) => {
-            breaks_election
-        }
-        _ => false,
-    }
+    relations::explains(code, cause.severity == Severity::Critical, effect)
 }
 
 /// Whether `problem` is, or accounts for, the problem or finding `code`.

@@ -1,6 +1,7 @@
 //! The verdict, causes and findings that only the running daemon can provide.
 
 use super::code::{Code, Severity};
+use super::relations;
 use super::report::{Availability, Cause, Finding, InstanceReport, MAX_LISTED};
 use crate::health;
 
@@ -36,10 +37,13 @@ pub struct DaemonProblem {
 }
 
 impl DaemonProblem {
+    fn explains(&self, effect: health::Code) -> bool {
+        relations::explains(self.code, self.severity == Severity::Error, effect)
+    }
+
     /// Whether this is a difference between the nodes that keeps them from holding one election.
     fn is_mismatch(&self) -> bool {
-        matches!(self.code, health::Code::ConfigMismatch | health::Code::VridMismatch)
-            && self.severity == Severity::Error
+        self.explains(health::Code::ConfigDrift) && self.explains(health::Code::SplitBrain)
     }
 }
 
@@ -65,7 +69,7 @@ impl DaemonView {
         let mut failures = Vec::new();
         let mut has_critical_cause = false;
         for problem in
-            self.problems.iter().filter(|problem| self.is_cause(problem.code, report)).take(MAX_LISTED)
+            self.problems.iter().filter(|problem| self.is_listed(problem.code, report)).take(MAX_LISTED)
         {
             has_critical_cause |= problem.severity == Severity::Error;
             if problem.is_mismatch() {
@@ -83,7 +87,7 @@ impl DaemonView {
     }
 
     /// Whether a problem helps to explain the verdict, and is not described better elsewhere in `report`.
-    fn is_cause(&self, code: health::Code, report: &InstanceReport) -> bool {
+    fn is_listed(&self, code: health::Code, report: &InstanceReport) -> bool {
         use health::Code as Problem;
         match code {
             // The verdict and the finding `sysctl-unset` state these.
@@ -96,10 +100,7 @@ impl DaemonView {
             }
             // The router may belong to another cluster, whose password or interval this node must not adopt.
             Problem::ConfigMismatch => !report.has_finding(Code::VridCollision),
-            Problem::ConfigDrift => {
-                !self.has_problem(Problem::ConfigMismatch) && !self.has_problem(Problem::VridMismatch)
-            }
-            _ => true,
+            _ => !self.problems.iter().any(|problem| problem.explains(code)),
         }
     }
 

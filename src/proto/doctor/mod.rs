@@ -18,6 +18,7 @@ mod forwarding;
 mod mismatch;
 mod observation;
 mod plan;
+pub mod relations;
 mod report;
 mod routers;
 mod services;
