@@ -1,8 +1,7 @@
-//! The output of `vrrpd doctor` for ordinary failures, from captured packets and a status reply of the daemon.
+//! The output of `vrrpd doctor` for ordinary failures, from captured packets and the status reply of a simulated node.
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use serde_json::{Value, json};
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr, WirePriority};
 use vrrpd_proto::doctor::{AdvertLog, Chain, Code, Hook, ProbeRound, TableFamily};
 use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
@@ -13,15 +12,12 @@ use crate::cli::stream::Terminal;
 
 const LO: IfIndex = IfIndex::new(1).unwrap();
 const ETH0: IfIndex = IfIndex::new(2).unwrap();
-const OWN: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
+const LB1: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+const LB2: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 const VIP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 100));
 const GROUP: IpAddr = IpAddr::V4(Ipv4Addr::new(224, 0, 0, 18));
-const SINCE: &str = "2026-01-01T00:00:00Z";
 const WEB: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nadvert_int 1\n\
                    virtual_ipaddress {\n192.0.2.100/24\n}\n}\n";
-const CHECK_FAILED: &str = "Health check haproxy failed: exited with status 1";
-const REPAIR_SERVICE: &str = "Repair the service that the `vrrp_script` checks.";
 
 fn model_of(configuration: &str) -> Model {
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -45,30 +41,38 @@ fn record(log: &mut AdvertLog, source: IpAddr, model: &Model) {
     }
 }
 
-/// The node lb1, on which the command runs. It has a daemon once it has a verdict.
+/// The node on which the command runs.
 struct Node {
+    own: IpAddr,
+    peer: IpAddr,
     model: Model,
     interfaces: Interfaces,
     observation: Observation,
     probe: ProbeRound,
-    verdict: Option<Value>,
-    problems: Vec<Value>,
 }
 
 impl Node {
-    fn new(configuration: &str) -> Self {
+    fn lb1(configuration: &str) -> Self {
+        Self::new(configuration, LB1, LB2)
+    }
+
+    fn lb2(configuration: &str) -> Self {
+        Self::new(configuration, LB2, LB1)
+    }
+
+    fn new(configuration: &str, own: IpAddr, peer: IpAddr) -> Self {
         let mut interfaces = Interfaces::default();
         interfaces.insert(Link { loopback: true, ..Link::plain(LO, IfName::new("lo").unwrap()) });
         interfaces.insert(Link::plain(ETH0, IfName::new("eth0").unwrap()));
         let node = Self {
+            own,
+            peer,
             model: model_of(configuration),
             interfaces,
             observation: Observation { duration: Duration::from_secs(3), ..Observation::default() },
             probe: ProbeRound::default(),
-            verdict: None,
-            problems: Vec::new(),
         };
-        node.address(ETH0, OWN)
+        node.address(ETH0, own)
     }
 
     fn address(mut self, interface: IfIndex, address: IpAddr) -> Self {
@@ -83,66 +87,34 @@ impl Node {
     }
 
     fn master(mut self) -> Self {
-        record(&mut self.observation.sent, OWN, &self.model);
+        record(&mut self.observation.sent, self.own, &self.model);
         self.probe.held_on.push(ETH0);
         self.address(ETH0, VIP)
     }
 
     fn peer_is_master(mut self, configuration: &str) -> Self {
         let model = model_of(configuration);
-        record(&mut self.observation.arrived, PEER, &model);
-        record(&mut self.observation.delivered, PEER, &model);
-        if model.instances[0].addresses[0].prefix.address() == VIP {
+        record(&mut self.observation.arrived, self.peer, &model);
+        record(&mut self.observation.delivered, self.peer, &model);
+        if model.instances[0].addresses[0].prefix.address()
+            == self.model.instances[0].addresses[0].prefix.address()
+        {
             self.probe.answers.push(MacAddr([2, 0, 0, 0, 0, 2]));
         }
         self
     }
 
-    fn verdict(mut self, verdict: &str, severity: &str, message: &str, remedy: Option<&str>) -> Self {
-        self.verdict = Some(json!({
-            "name": "web", "verdict": verdict, "severity": severity, "message": message, "remedy": remedy,
-        }));
+    /// Adds a daemon, with the reply that the test `status_replies` of `vrrpd-control` has recorded for `scenario`.
+    fn daemon(mut self, scenario: &str) -> Self {
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/src/control/diagnosis/snapshots");
+        let file = format!("{directory}/vrrpd_control__diagnosis__tests__reply_{scenario}.snap");
+        let snapshot = insta::Snapshot::from_file(file.as_ref()).unwrap();
+        let reply = snapshot.as_text().unwrap().to_string();
+        self.observation.daemon = running::views(&self.model, serde_json::from_str(&reply).unwrap());
         self
-    }
-
-    fn problem(mut self, code: &str, severity: &str, cause: &str, remedy: &str) -> Self {
-        self.problems.push(json!({
-            "code": code, "severity": severity, "cause": cause, "remedy": remedy,
-            "object": {"kind": "instance", "name": "web"}, "affects": ["web"], "since": SINCE,
-        }));
-        self
-    }
-
-    fn split_brain(peer_configuration: &str) -> Self {
-        let remedy = "Run `vrrpd doctor` on each node.";
-        Self::new(WEB)
-            .master()
-            .peer_is_master(peer_configuration)
-            .verdict(
-                "split_brain",
-                "critical",
-                "web has a split brain: the VIP is on lb1 and lb2",
-                Some(remedy),
-            )
-            .problem("split_brain", "critical", "Split brain: 192.0.2.2 is also MASTER", remedy)
     }
 
     fn report(mut self) -> Report {
-        if let Some(verdict) = self.verdict {
-            let state = if self.probe.held_on.is_empty() { "backup" } else { "master" };
-            let reply = json!({
-                "schema": 1, "node": "lb1", "version": "", "vips": [verdict],
-                "health": {"verdict": "critical", "problems": self.problems},
-                "instances": [{
-                    "name": "web", "state": state, "since": SINCE, "reason": "", "vrid": 51, "family": "ipv4",
-                    "priority": 100, "configured_priority": 100, "preempt": true,
-                    "addresses": [], "faults": [], "weights": [],
-                }],
-            });
-            self.observation.daemon =
-                running::views(&self.model, serde_json::from_str(&reply.to_string()).unwrap());
-        }
-
         let examination = Examination::new(&self.model, &self.interfaces, None);
         for vip in examination.plan().vips {
             self.observation.vips.insert(vip, vec![self.probe.clone(); 3]);
@@ -159,13 +131,7 @@ impl Node {
 
 #[test]
 fn different_password() {
-    let cause = "Configuration mismatch: 192.0.2.2 has a different authentication type, password or key";
-    let node = Node::split_brain(WEB).problem(
-        "config_mismatch",
-        "critical",
-        cause,
-        "Use the same `authentication` on all nodes.",
-    );
+    let node = Node::lb1(WEB).master().peer_is_master(WEB).daemon("different_password");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
       cause: Configuration mismatch: 192.0.2.2 has a different authentication type, password or key
@@ -178,10 +144,10 @@ fn different_password() {
 
 #[test]
 fn different_interval() {
-    let cause = "Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`)";
-    let node = Node::split_brain(&WEB.replace("advert_int 1", "advert_int 2"))
-        .problem("config_mismatch", "critical", cause, "Use the same `advert_int` on all nodes.")
-        .problem("config_drift", "warning", "lb2 has another `advert_int`", "Run `vrrpd nodes`.");
+    let node = Node::lb1(WEB)
+        .master()
+        .peer_is_master(&WEB.replace("advert_int 1", "advert_int 2"))
+        .daemon("different_interval");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
       cause: Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`)
@@ -194,10 +160,7 @@ fn different_interval() {
 
 #[test]
 fn different_vrid() {
-    let cause = "VRID mismatch: 192.0.2.2 advertises our VIP 192.0.2.100 with VRID 52 (ours is 51)";
-    let node = Node::split_brain(&WEB.replace("51", "52"))
-        .problem("vrid_mismatch", "critical", cause, "Use the same `virtual_router_id` on all nodes.")
-        .problem("no_standby", "warning", "web has no standby", "Run `vrrpd nodes`.");
+    let node = Node::lb1(WEB).master().peer_is_master(&WEB.replace("51", "52")).daemon("different_vrid");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
       cause: VRID mismatch: 192.0.2.2 advertises our VIP 192.0.2.100 with VRID 52 (ours is 51)
@@ -211,11 +174,7 @@ fn different_vrid() {
 
 #[test]
 fn different_vips() {
-    let remedy = "Give all nodes the same `virtual_ipaddress` and reload.";
-    let node = Node::new(WEB)
-        .peer_is_master(&WEB.replace(".100", ".101"))
-        .verdict("no_master", "critical", "web is on no node", Some(remedy))
-        .problem("config_mismatch", "critical", "192.0.2.2 has a different list of VIPs", remedy);
+    let node = Node::lb2(&WEB.replace(".100", ".101")).peer_is_master(WEB).daemon("different_vips");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are not served
       error[vrid-collision]: 192.0.2.2 also uses VRID 51, for other addresses (192.0.2.101)
@@ -228,12 +187,7 @@ fn different_vips() {
 
 #[test]
 fn firewall_drops_adverts() {
-    let mut node = Node::split_brain(WEB).problem(
-        "adverts_blocked",
-        "critical",
-        "Adverts are dropped",
-        "Run `vrrpd doctor`.",
-    );
+    let mut node = Node::lb2(WEB).master().peer_is_master(WEB).daemon("firewall_drops_adverts");
     node.observation.delivered = AdvertLog::default();
     node.observation.firewall.chains.push(Chain {
         family: TableFamily::Inet,
@@ -257,14 +211,7 @@ fn firewall_drops_adverts() {
 
 #[test]
 fn interface_down() {
-    let mut node = Node::new(WEB)
-        .verdict("unknown", "ok", "web has an unknown master: lb1 is in FAULT (interface eth0)", None)
-        .problem(
-            "interface_down",
-            "critical",
-            "Interface eth0 is down",
-            "Check the cable and the switch port.",
-        );
+    let mut node = Node::lb1(WEB).daemon("interface_down");
     node.interfaces.insert(Link { up: false, ..Link::plain(ETH0, IfName::new("eth0").unwrap()) });
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): this node cannot observe whether clients are served
@@ -279,10 +226,7 @@ fn interface_down() {
 
 #[test]
 fn check_fails_on_one_node() {
-    let node = Node::new(WEB)
-        .peer_is_master(WEB)
-        .verdict("no_standby", "warning", "web has no standby: lb1 is in FAULT (check haproxy)", None)
-        .problem("check_failed", "critical", CHECK_FAILED, REPAIR_SERVICE);
+    let node = Node::lb1(WEB).peer_is_master(WEB).daemon("check_fails_on_one_node");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are served, but there is no standby
       cause: Health check haproxy failed: exited with status 1
@@ -294,10 +238,7 @@ fn check_fails_on_one_node() {
 
 #[test]
 fn check_fails_on_all_nodes() {
-    let message = "web is on no node: lb1 is in FAULT (check haproxy); lb2 is in FAULT (check haproxy)";
-    let node = Node::new(WEB)
-        .verdict("no_master", "critical", message, Some("Repair what `vrrpd status` reports."))
-        .problem("check_failed", "critical", CHECK_FAILED, REPAIR_SERVICE);
+    let node = Node::lb1(WEB).daemon("check_fails_on_all_nodes");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are not served
       cause: Health check haproxy failed: exited with status 1
@@ -309,16 +250,8 @@ fn check_fails_on_all_nodes() {
 }
 
 #[test]
-fn weighted_check_fails_on_the_master() {
-    let message = "web is held by a failing node: check haproxy is failing on lb1";
-    let remedy = "Run `vrrpd switchover --release web` on lb1. Repair what `vrrpd status` reports on lb1.";
-    let cause = "Health check haproxy failed, which lowers the priority by 20: exited with status 1";
-    let node = Node::new(WEB).master().verdict("master_failing", "critical", message, Some(remedy)).problem(
-        "check_failed",
-        "warning",
-        cause,
-        REPAIR_SERVICE,
-    );
+fn weighted_check_fails_without_a_failover() {
+    let node = Node::lb1(WEB).master().daemon("weighted_check_fails_without_a_failover");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a failure on the MASTER
       cause: Health check haproxy failed, which lowers the priority by 20: exited with status 1
@@ -332,13 +265,7 @@ fn weighted_check_fails_on_the_master() {
 
 #[test]
 fn peer_stopped() {
-    let message = "web has no standby: lb2 is unknown (connection refused)";
-    let node = Node::new(WEB).master().verdict("no_standby", "warning", message, None).problem(
-        "no_standby",
-        "warning",
-        message,
-        "Run `vrrpd nodes`.",
-    );
+    let node = Node::lb1(WEB).master().daemon("peer_stopped");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are served, but there is no standby
       cause: web has no standby: lb2 is unknown (connection refused)
@@ -355,9 +282,9 @@ fn without_a_daemon_the_adverts_reveal_a_mismatch() {
         ("advert_int 1", "advert_int 2", "`advert_int`"),
         ("advert_int 1", "version 3", "`version`"),
     ] {
-        let mut silent = Node::new(WEB).master();
+        let mut silent = Node::lb1(WEB).master();
         silent.observation.sent = AdvertLog::default();
-        for node in [Node::new(WEB).master(), silent] {
+        for node in [Node::lb1(WEB).master(), silent] {
             let output = node.peer_is_master(&WEB.replace(old, new)).output();
             assert!(output.contains(keyword) && !output.contains("`vrrpd "), "{output}");
         }
@@ -381,7 +308,7 @@ fn load_balancers_that_are_real_servers_are_reported_only_if_connections_loop() 
         (&plain.replace(".1 80", ".11 80"), false, false),
         (&plain.replace(".2 80", ".12 80"), false, false),
     ] {
-        let mut node = Node::new(configuration).address(LO, VIP).peer_is_master(WEB);
+        let mut node = Node::lb1(configuration).address(LO, VIP).peer_is_master(WEB);
         node.observation.ipvs_backup_only = Some(backup_only);
         let web = &node.report().instances[0];
         assert_eq!(web.has_finding(Code::DirectorLoop), loops, "{backup_only} {configuration}");
@@ -389,14 +316,14 @@ fn load_balancers_that_are_real_servers_are_reported_only_if_connections_loop() 
     }
 
     // A master receives no adverts, so the other real server may be any host.
-    let web = &Node::new(&plain).address(LO, VIP).master().report().instances[0];
+    let web = &Node::lb1(&plain).address(LO, VIP).master().report().instances[0];
     assert!(web.findings.is_empty() && web.notes[0].contains("backup_only"), "{web:?}");
 }
 
 #[test]
 fn a_stray_vip_suggests_a_different_password_only_while_another_daemon_runs() {
     for is_daemon_absent in [false, true] {
-        let mut node = Node::new(WEB).master().peer_is_master(WEB);
+        let mut node = Node::lb1(WEB).master().peer_is_master(WEB);
         node.observation.sent = AdvertLog::default();
         node.observation.is_daemon_absent = is_daemon_absent;
         let output = node.output();

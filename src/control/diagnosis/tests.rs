@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use chrono::DateTime;
 use vrrpd_model::units::IfName;
 
+use crate::api::Monitors;
 use crate::privacy::Audience;
 use crate::state::StateCache;
 use crate::test_support::explain;
@@ -50,6 +52,27 @@ fn failing_check(weight: i32, hosts: &[usize]) -> Pair {
     for host in hosts {
         pair.lan.set_check(*host, "haproxy", false).unwrap();
     }
+    pair.lan.run_for(FAILURE_DURATION);
+    pair
+}
+
+fn firewall_on_lb2() -> Pair {
+    let mut pair = start(WEB, WEB);
+    pair.lan.network.firewalls.push(LB2);
+    pair.lan.run_for(FAILURE_DURATION);
+    pair
+}
+
+fn link_down_on_lb1() -> Pair {
+    let mut pair = start(WEB, WEB);
+    pair.lan.set_link(LB1, &IfName::new("eth0").unwrap(), false).unwrap();
+    pair.lan.run_for(FAILURE_DURATION);
+    pair
+}
+
+fn stopped_lb2() -> Pair {
+    let mut pair = start(WEB, WEB);
+    pair.lan.stop(LB2).unwrap();
     pair.lan.run_for(FAILURE_DURATION);
     pair
 }
@@ -134,18 +157,14 @@ fn different_vips() {
 
 #[test]
 fn firewall_drops_adverts() {
-    let mut pair = start(WEB, WEB);
-    pair.lan.network.firewalls.push(LB2);
-    pair.lan.run_for(FAILURE_DURATION);
+    let pair = firewall_on_lb2();
     let opening = Opening { clients: SPLIT_BRAIN, cause: "are dropped by this host", action: "Allow VRRP" };
     insta::assert_snapshot!(views(&pair, LB2, &opening));
 }
 
 #[test]
 fn interface_down() {
-    let mut pair = start(WEB, WEB);
-    pair.lan.set_link(LB1, &IfName::new("eth0").unwrap(), false).unwrap();
-    pair.lan.run_for(FAILURE_DURATION);
+    let pair = link_down_on_lb1();
     let opening =
         Opening { clients: "has an unknown master", cause: "Interface eth0 is down", action: "`ip link`" };
     insta::assert_snapshot!(views(&pair, LB1, &opening));
@@ -179,9 +198,7 @@ fn weighted_check_fails_without_a_failover() {
 /// Without `nodes`, a master cannot notice that its backup has stopped.
 #[test]
 fn peer_stopped() {
-    let mut pair = start(WEB, WEB);
-    pair.lan.stop(LB2).unwrap();
-    pair.lan.run_for(FAILURE_DURATION);
+    let pair = stopped_lb2();
     let opening =
         Opening { clients: "is served by lb1", cause: "(connection refused)", action: "start vrrpd" };
     let mut cache = pair.cache_with_nodes(LB1);
@@ -190,6 +207,41 @@ fn peer_stopped() {
     // The views must also help before the alert is raised.
     cache.set_problems(Vec::new());
     checked_views(&pair, &cache, &opening);
+}
+
+/// Returns the status reply of `host` as JSON, without the parts that depend on the clock or the release.
+fn stable_reply(pair: &Pair, host: usize) -> String {
+    let mut node = pair.cache_with_nodes(host).node(None).unwrap();
+    node.version.clear();
+    node.monitors = Monitors::default();
+    for problem in &mut node.health.as_mut().unwrap().problems {
+        problem.since.0 = DateTime::UNIX_EPOCH;
+    }
+    for instance in &mut node.instances {
+        instance.since.0 = DateTime::UNIX_EPOCH;
+        instance.master = None;
+        instance.conflicts.clear();
+    }
+    serde_json::to_string_pretty(&node).unwrap()
+}
+
+/// These snapshots are the input of `src/cli/doctor/scenario_tests.rs`, which cannot use this crate's fixtures.
+#[test]
+fn status_replies() {
+    for (name, pair, host) in [
+        ("different_password", differing("first", "second"), LB1),
+        ("different_interval", differing("advert_int 1", "advert_int 2"), LB1),
+        ("different_vrid", differing("id 51", "id 52"), LB1),
+        ("different_vips", differing(".100/24", ".101/24"), LB2),
+        ("firewall_drops_adverts", firewall_on_lb2(), LB2),
+        ("interface_down", link_down_on_lb1(), LB1),
+        ("check_fails_on_one_node", failing_check(0, &[LB1]), LB1),
+        ("check_fails_on_all_nodes", failing_check(0, &[LB1, LB2]), LB1),
+        ("weighted_check_fails_without_a_failover", failing_check(-10, &[LB1]), LB1),
+        ("peer_stopped", stopped_lb2(), LB1),
+    ] {
+        insta::assert_snapshot!(format!("reply_{name}"), stable_reply(&pair, host));
+    }
 }
 
 #[test]
