@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::{
-    ConfigDiagnostic, Consequence, Level, Problem, ProblemKind, Request, Setting, lint, read,
-};
+use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
@@ -48,12 +46,15 @@ pub(super) fn find(
     running: Option<&Health>,
     is_named_keepalived: bool,
 ) -> Differences {
+    let interfaces = model.instances.iter().filter_map(|instance| instance.interface.as_ref());
     let mut search = Search {
         model,
         running,
         host: ThisHost::default(),
         found: BTreeMap::new(),
-        unusable_programs: BTreeSet::new(),
+        examined_interfaces: interfaces.map(IfName::as_str).collect(),
+        interface_lines: Lines::default(),
+        unusable_scripts: Lines::default(),
         prevents_start: false,
     };
     if let Some(namespace) = &model.global.place.net_namespace {
@@ -91,14 +92,33 @@ fn is_used(block: &Setting, model: &Model) -> bool {
     }
 }
 
+/// A set of configuration lines, by file.
+#[derive(Default)]
+struct Lines(BTreeMap<PathBuf, BTreeSet<u32>>);
+
+impl Lines {
+    fn insert(&mut self, setting: &Setting) {
+        let (file, line) = setting.place();
+        self.0.entry(file.to_owned()).or_default().insert(line);
+    }
+
+    fn contains(&self, problem: &Problem) -> bool {
+        self.0.get(&*problem.file).is_some_and(|lines| lines.contains(&problem.line))
+    }
+}
+
 struct Search<'a> {
     model: &'a Model,
     running: Option<&'a Health>,
     host: ThisHost,
     /// The text of each finding. A line that several instances share is reported once.
     found: BTreeMap<(Difference, PathBuf, u32), String>,
-    /// The programs that have been reported as [`Difference::ScriptCannotRun`], in backquotes as `vrrpd -t` names them.
-    unusable_programs: BTreeSet<String>,
+    /// The interfaces that the network checks cover.
+    examined_interfaces: BTreeSet<&'a str>,
+    /// The lines whose keyword or first argument is an examined interface, after parameter substitution.
+    interface_lines: Lines,
+    /// The lines at which `vrrpd -t` reports the programs that have a [`Difference::ScriptCannotRun`].
+    unusable_scripts: Lines,
     /// Whether a [`Difference::ConfigurationError`] prevents the daemon from starting.
     prevents_start: bool,
 }
@@ -117,8 +137,15 @@ impl Search<'_> {
                 self.program(block, setting, &command);
                 self.operations(setting, &command);
             }
+            if self.is_examined(setting.keyword()) || self.is_examined(setting.argument()) {
+                self.interface_lines.insert(setting);
+            }
             self.block(setting);
         }
+    }
+
+    fn is_examined(&self, interface: &str) -> bool {
+        self.examined_interfaces.contains(interface)
     }
 
     fn of_keyword(&self, block: &Setting, setting: &Setting) -> Option<(Difference, &'static str)> {
@@ -186,7 +213,7 @@ impl Search<'_> {
             && let Some(header) = scripts.bad_header(program)
             && !matches!(header, BadHeader::Absent | BadHeader::ByteOrderMark)
         {
-            self.unusable_programs.insert(format!("`{program}`"));
+            self.unusable_scripts.insert(if block.keyword() == "vrrp_script" { block } else { setting });
             return self.add(Difference::ScriptCannotRun, setting.place(), format!("{program} {header}"));
         }
 
@@ -290,18 +317,17 @@ impl Search<'_> {
     fn errors(&mut self, source: &Request<'_>) {
         let without_agents = Access { agents: false, namespaces: true };
         let (reading, _) = without_agents.restrict(|| read(&Request { level: Level::Host, ..*source }));
-        let executable = ProblemKind::ExecutableMainFile.to_string();
         for problem in &reading.problems {
-            if problem.text == executable || problem.code == "line-too-long" {
+            // The only remark about a whole file is that the main file is executable.
+            let is_executable = problem.code == "remark" && problem.line == 0;
+            if is_executable || problem.code == "line-too-long" {
                 self.add(Difference::ConfigurationError, (&problem.file, problem.line), &problem.text);
             }
         }
 
-        let interfaces = self.model.instances.iter().filter_map(|instance| instance.interface.as_ref());
-        let examined: Vec<_> = interfaces.map(|name| format!("`{name}`")).collect();
         for diagnostic in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
             let problem = diagnostic.problem();
-            if !self.is_left_out(problem, &examined)
+            if !self.is_left_out(problem)
                 && let Some(lint) = lint::find(problem.code)
             {
                 let text = error_text(diagnostic, lint.title);
@@ -311,16 +337,18 @@ impl Search<'_> {
         }
     }
 
-    /// Whether an error of `vrrpd -t` may be spurious or has another finding. `examined` lists the interfaces that the
-    /// network checks cover, in backquotes.
-    fn is_left_out(&self, problem: &Problem, examined: &[String]) -> bool {
+    /// Whether an error of `vrrpd -t` may be spurious or has another finding.
+    fn is_left_out(&self, problem: &Problem) -> bool {
         match problem.code {
             // The agents have not been queried.
             "takeover" => true,
             // A `startup_script` may create any interface.
             "no-interface" if self.model.global.process.startup.is_some() => true,
-            "no-interface" => examined.iter().any(|name| problem.text.contains(name)),
-            "script" => self.unusable_programs.iter().any(|program| problem.text.contains(program)),
+            "no-interface" => {
+                self.interface_lines.contains(problem)
+                    || marked_word(problem).is_some_and(|word| self.is_examined(word))
+            }
+            "script" => self.unusable_scripts.contains(problem),
             _ => false,
         }
     }
@@ -339,6 +367,12 @@ impl Search<'_> {
             );
         }
     }
+}
+
+/// Returns the word of the configuration at which `problem` is located, such as the name after `dev`.
+fn marked_word(problem: &Problem) -> Option<&str> {
+    let excerpt = problem.excerpt.as_ref()?;
+    excerpt.line.get(excerpt.span.clone())
 }
 
 /// Returns the message of a configuration error, or only its `title` if the message may quote a password.
