@@ -15,7 +15,9 @@ use super::input_files::{NodeFile, input_path, name_nodes};
 use super::scenario::ScenarioFlags;
 use super::stream::{Stream, Terminal};
 use super::subcommand::{self, DoctorRequest, Query, Subcommand, unknown};
-use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
+use super::{
+    DefaultFile, FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation,
+};
 use super::{explain, genhash, info};
 use crate::exit::Exit;
 
@@ -326,7 +328,7 @@ fn files_to_check(flags: &Flags, options: &Options) -> Vec<PathBuf> {
         return flags.operands.iter().map(|operand| input_path(operand)).collect();
     }
     match &options.root {
-        Some(root) if flags.file.is_none() => vec![root.join(Options::FILE.trim_start_matches('/'))],
+        Some(root) if flags.file.is_none() => vec![DefaultFile::Etc.below(root)],
         _ => vec![input_path(options.file.as_os_str())],
     }
 }

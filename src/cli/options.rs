@@ -9,7 +9,7 @@ use vrrpd_config::{Level, Request};
 use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
-use super::{LintPolicy, MessageFormat, ProgramName, getopt};
+use super::{DefaultFile, LintPolicy, MessageFormat, ProgramName, getopt};
 
 /// The daemon's settings from the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct Options {
     pub name: ProgramName,
     /// `-f`: configuration file or pattern.
     pub file: PathBuf,
+    /// The default that `file` comes from; `None` if the command line names a file.
+    pub default_file: Option<DefaultFile>,
     pub config: ConfigOptions,
     /// `-B`: do not run BFD.
     pub without_bfd: bool,
@@ -61,8 +63,6 @@ pub struct Options {
 }
 
 impl Options {
-    /// The configuration file used without `-f`.
-    pub const FILE: &'static str = "/etc/keepalived/keepalived.conf";
     /// The supervisor's pid file used without `-p`.
     pub const PID_FILE: &'static str = "/run/keepalived.pid";
     /// The VRRP process's pid file used without `-r`.
@@ -76,9 +76,16 @@ impl Options {
     pub(super) fn new(name: ProgramName, flags: &Flags, warnings: &mut Vec<String>) -> Self {
         let testing = flags.config_test.is_some();
         let text = |arg: &Option<OsString>| arg.as_ref().map(|arg| arg.to_string_lossy().into_owned());
+        let names_file = flags.file.is_some() || (flags.check_config && !flags.operands.is_empty());
+        let default_file = if names_file { None } else { Some(DefaultFile::choose(warnings)) };
+        let file = match &flags.file {
+            Some(file) => PathBuf::from(file),
+            None => default_file.unwrap_or_default().path().to_owned(),
+        };
         Self {
             name,
-            file: flags.file.as_deref().unwrap_or(OsStr::new(Self::FILE)).into(),
+            file,
+            default_file,
             config: ConfigOptions {
                 config_id: text(&flags.config_id).unwrap_or_else(node_name),
                 strict_includes: flags.all_config,
@@ -118,6 +125,16 @@ impl Options {
     pub(crate) fn of_other_process(args: impl IntoIterator<Item = OsString>) -> Option<Self> {
         let flags = getopt::parse::<Flags>(args).ok()?;
         Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
+    }
+
+    /// Keeps the file that the daemon chose at its start. An upgrade parses the command line again, and the file in
+    /// `/etc` may have appeared or disappeared since.
+    pub(crate) fn with_default_file(mut self, chosen: DefaultFile) -> Self {
+        if self.default_file.is_some() {
+            self.default_file = Some(chosen);
+            chosen.path().clone_into(&mut self.file);
+        }
+        self
     }
 
     /// Makes every path absolute, because the daemon changes its working directory to `/`.

@@ -39,6 +39,7 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
     let want = Options {
         name: ProgramName::Vrrpd,
         file: "/a.conf".into(),
+        default_file: None,
         config: ConfigOptions {
             config_id: "node".into(),
             strict_includes: true,
@@ -358,5 +359,5 @@ fn format_config_takes_files_as_operands_and_defaults_to_f() {
     };
     assert!(file("-f /a.conf --format-config --check").contains("/a.conf"));
     assert!(file("--format-config --write b.conf").contains("b.conf"));
-    assert!(file("--format-config").contains(Options::FILE));
+    assert!(file("--format-config").contains("/etc/keepalived/keepalived.conf"));
 }

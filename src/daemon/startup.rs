@@ -27,7 +27,7 @@ use super::supervisor::upgrade::InheritedState;
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
 use super::workers::config_reader::{CommandLine, ReadRequest, ReadResult};
 use super::{dumps, init, systemd};
-use crate::cli::Options;
+use crate::cli::{DefaultFile, Options};
 use crate::daemon::process::background::{self, Caller};
 use crate::exit::Exit;
 
@@ -102,6 +102,13 @@ fn configure_logs(options: &Options, handle: Option<&LogHandle>, place: &Place) 
 }
 
 fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
+    if options.default_file == Some(DefaultFile::UsrLocal) {
+        info!(
+            "Using {}, because {} does not exist",
+            options.file.display(),
+            DefaultFile::Etc.path().display()
+        );
+    }
     let Some(mut read_result) = read_configuration(options)? else { return Ok(()) };
     // The global settings that concern the process apply before the whole configuration is known to be
     // usable.
@@ -181,6 +188,7 @@ fn resume_after_exec(
     handle: Option<&LogHandle>,
     mut inherited: InheritedState,
 ) -> Result<(), Exit> {
+    let options = &options.clone().with_default_file(inherited.handover().default_file.unwrap_or_default());
     // The binary was executed as `/proc/self/fd/N`, which has made the process name a number.
     let _ = nix::sys::prctl::set_name(options.name.process_name());
     let directory = std::env::current_dir().ok();

@@ -16,7 +16,7 @@ use vrrpd_model::units::any_bytes::text_of;
 use self::recognize::{has_conf_extension, recognize};
 use self::rewrite::rewrite;
 use super::input_files::STDIN;
-use super::{Options, Outcome};
+use super::{DefaultFile, Outcome};
 use crate::exit::Exit;
 
 /// The parsed arguments of `vrrpd fmt`.
@@ -60,7 +60,10 @@ impl FormatFlags {
         };
         let mut files: Vec<PathBuf> = self.files.into_iter().map(PathBuf::from).collect();
         if files.is_empty() {
-            files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
+            files.push(match default_file {
+                Some(file) => file.into(),
+                None => DefaultFile::choose(&mut Vec::new()).path().to_owned(),
+            });
         }
         if mode == Mode::Write && files.iter().any(|file| is_input(file)) {
             return Err(Outcome::usage("--write cannot rewrite standard input; name a file or omit --write"));

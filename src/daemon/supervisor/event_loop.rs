@@ -751,6 +751,7 @@ impl<'a> Supervisor<'a> {
         let mut handover = Handover::new(&model, self.pid_files.paths());
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
+        handover.default_file = self.options.default_file;
         handover.error_baseline = Some(self.config.errors.baseline());
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);

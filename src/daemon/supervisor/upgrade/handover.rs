@@ -17,7 +17,7 @@ use vrrpd_model::units::IfName;
 use vrrpd_proto::vrrp::ReplayState;
 use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
 
-use crate::cli::ProgramName;
+use crate::cli::{DefaultFile, ProgramName};
 use crate::daemon::ipc::checker::UndoLog;
 use crate::daemon::ipc::checker_resume::Resume;
 use crate::daemon::ipc::config_errors::ErrorBaseline;
@@ -50,6 +50,10 @@ pub(crate) struct Handover {
     /// The network namespace and the other settings that cannot change while the daemon runs.
     pub(super) place: Place,
     pub(super) pid_files: PidPaths,
+    /// The configuration file that the daemon chose at its start; `None` with `-f`, and from a version that knows only
+    /// the file in `/etc`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) default_file: Option<DefaultFile>,
     /// Number of reloads so far.
     #[serde(rename = "readings")]
     pub(crate) reloads: u32,

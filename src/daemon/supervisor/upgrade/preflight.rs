@@ -278,7 +278,7 @@ struct Rehearsal {
 /// configuration.
 fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Rehearsal, Refusal> {
     let handover = Handover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
-    let options = daemon_options(name, args)?;
+    let options = daemon_options(name, args)?.with_default_file(handover.default_file.unwrap_or_default());
     let prepared = read_config(&options, &handover)?;
 
     let unpacked = prepared.config.model.unpack();

@@ -3,6 +3,7 @@
 mod accounts;
 mod clean_up;
 mod crashes;
+mod default_file;
 mod exhaustion;
 mod host_limits;
 mod options;
