@@ -9,6 +9,7 @@ use nix::unistd::{Gid, Group};
 use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 
+use super::denial::Denial;
 use super::outcome::visible_lines;
 use super::query::describe_unreachable;
 use super::{Outcome, progress};
@@ -58,10 +59,11 @@ fn too_old(feature: &str, remedy: &str) -> Outcome {
 
 fn outcome_of(error: &ClientError, socket: &Path) -> Outcome {
     match error {
-        ClientError::Io(cause) if cause.kind() == ErrorKind::PermissionDenied => Outcome::error(
-            Exit::Permission,
-            format!("permission denied: only {} may send commands to this daemon", permitted_users(socket)),
-        ),
+        ClientError::Io(cause) if cause.kind() == ErrorKind::PermissionDenied => {
+            let permitted = format!("only {} may send commands to this daemon", permitted_users(socket));
+            let advice = Denial::of_this_process().advice(&permitted);
+            Outcome::error(Exit::Permission, format!("permission denied: {advice}"))
+        }
         ClientError::Io(cause)
             if matches!(cause.kind(), ErrorKind::InvalidData | ErrorKind::ConnectionReset) =>
         {

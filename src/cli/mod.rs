@@ -9,6 +9,7 @@ mod command;
 mod completion;
 mod config_node;
 mod default_file;
+mod denial;
 mod doctor;
 mod duration;
 mod explain;

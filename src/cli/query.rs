@@ -9,6 +9,7 @@ use vrrpd_control::api::{ClusterStatus, Node, Verdict};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
 
+use super::denial::Denial;
 use super::stream::Stream;
 use super::{Outcome, Query, progress};
 use crate::exit::Exit;
@@ -181,9 +182,9 @@ pub(super) fn describe_unreachable(cause: &io::Error, socket: &Path) -> String {
              was started with -r or -s, pass the same option"
         ),
         ErrorKind::PermissionDenied => {
-            format!(
-                "cannot connect to {socket}: {cause}. Run this command as root or as the user of the daemon"
-            )
+            let advice =
+                Denial::of_this_process().advice("Run this command as root or as the user of the daemon");
+            format!("cannot connect to {socket}: {cause}. {advice}")
         }
         ErrorKind::WouldBlock | ErrorKind::TimedOut => {
             format!(
