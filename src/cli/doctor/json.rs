@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use vrrpd_control::api::json_line;
 use vrrpd_model::units::Family;
-use vrrpd_proto::doctor::{Cause, FileFinding, Finding, InstanceReport, Report, Router, Severity};
+use vrrpd_proto::doctor::{CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, Severity};
 
 pub(super) fn render(report: &Report) -> String {
     let of_instances = report
@@ -64,7 +64,7 @@ fn instance(instance: &InstanceReport) -> Value {
     })
 }
 
-fn cause(cause: &Cause) -> Value {
+fn cause(cause: &CauseAndRemedy) -> Value {
     json!({"message": cause.message, "remedy": cause.remedy})
 }
 

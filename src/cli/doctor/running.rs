@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use vrrpd_control::api::{Node, Problem, Verdict, VipStatus, VipVerdict};
 use vrrpd_model::config::Model;
-use vrrpd_proto::doctor::{Availability, Cause, DaemonProblem, DaemonVerdict, DaemonView, Severity};
+use vrrpd_proto::doctor::{Availability, CauseAndRemedy, DaemonProblem, DaemonVerdict, DaemonView, Severity};
 use vrrpd_proto::health::{self, Code};
 
 /// Time in MASTER after which the daemon has reported `advert_send_failed`, in addition to one advert interval.
@@ -57,7 +57,7 @@ fn add_problem(views: &mut BTreeMap<String, DaemonView>, problem: Problem) {
         health::Severity::Warning => Severity::Warning,
         health::Severity::Critical => Severity::Error,
     };
-    let cause = Cause { message: problem.cause, remedy: problem.remedy };
+    let cause = CauseAndRemedy { message: problem.cause, remedy: problem.remedy };
     // These two become findings, and therefore count only for the instance that has them.
     let instances = match code {
         Code::AdvertSendFailed | Code::SysctlFailed => vec![problem.object.name],

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use vrrpd_model::units::{Family, IfName, Vrid};
-use vrrpd_proto::doctor::{Cause, Code, Finding, InstanceReport, Router, Unchecked};
+use vrrpd_proto::doctor::{CauseAndRemedy, Code, Finding, InstanceReport, Router, Unchecked};
 
 use super::*;
 use crate::cli::invocation::{Environment, parse_in};
@@ -73,7 +73,8 @@ fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
 fn the_worst_instance_comes_first_and_a_shared_cause_is_printed_once() {
     let mut all = Report::default();
     for (name, codes) in [("db", &[][..]), ("web", &[Code::NotServed])] {
-        let causes = vec![Cause { message: "eth1 is down".to_owned(), remedy: "Repair it.".to_owned() }];
+        let causes =
+            vec![CauseAndRemedy { message: "eth1 is down".to_owned(), remedy: "Repair it.".to_owned() }];
         all.instances.push(InstanceReport {
             name: name.to_owned(),
             causes,

@@ -2,7 +2,7 @@
 
 use super::code::{Code, Severity};
 use super::relations;
-use super::report::{Availability, Cause, Finding, InstanceReport, MAX_LISTED};
+use super::report::{Availability, CauseAndRemedy, Finding, InstanceReport, MAX_LISTED};
 use crate::health;
 
 const RESTORE_STANDBY: &str = "Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.";
@@ -33,7 +33,7 @@ pub struct DaemonVerdict {
 pub struct DaemonProblem {
     pub code: health::Code,
     pub severity: Severity,
-    pub cause: Cause,
+    pub cause: CauseAndRemedy,
 }
 
 impl DaemonProblem {
@@ -128,6 +128,8 @@ impl DaemonView {
             Availability::Degraded if report.causes.is_empty() => REPAIR_MASTER,
             _ => return,
         };
-        report.causes.push(Cause { message, remedy: remedy.unwrap_or_else(|| usual_remedy.to_owned()) });
+        report
+            .causes
+            .push(CauseAndRemedy { message, remedy: remedy.unwrap_or_else(|| usual_remedy.to_owned()) });
     }
 }

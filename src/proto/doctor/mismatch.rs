@@ -3,7 +3,7 @@
 use super::adverts::{Flow, FlowKey};
 use super::code::Code;
 use super::observation::Observation;
-use super::report::{Cause, InstanceReport};
+use super::report::{CauseAndRemedy, InstanceReport};
 use super::target::{Target, has_vip};
 use super::traffic::{Traffic, is_on_link};
 
@@ -31,7 +31,7 @@ pub(super) fn explain(
     }
 }
 
-fn find(target: &Target<'_>, traffic: &Traffic<'_>, observation: &Observation) -> Option<Cause> {
+fn find(target: &Target<'_>, traffic: &Traffic<'_>, observation: &Observation) -> Option<CauseAndRemedy> {
     for (key, flow) in observation.arrived.iter() {
         let is_second_master = is_on_link(target, key)
             && !traffic.is_reflected(target, key)
@@ -43,7 +43,7 @@ fn find(target: &Target<'_>, traffic: &Traffic<'_>, observation: &Observation) -
     None
 }
 
-fn compare(target: &Target<'_>, key: &FlowKey, flow: &Flow) -> Option<Cause> {
+fn compare(target: &Target<'_>, key: &FlowKey, flow: &Flow) -> Option<CauseAndRemedy> {
     let settings = target.settings;
     let version = settings.advert_interval.version().number();
     let interval = settings.advert_interval.duration();
@@ -64,7 +64,7 @@ fn compare(target: &Target<'_>, key: &FlowKey, flow: &Flow) -> Option<Cause> {
         return None;
     };
 
-    Some(Cause {
+    Some(CauseAndRemedy {
         message: format!("Configuration mismatch: {} advertises our VIP with {difference}", key.source),
         remedy: format!("Use the same `{keyword}` on all nodes, and reload."),
     })

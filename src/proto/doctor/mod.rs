@@ -41,6 +41,7 @@ pub use observation::{
 };
 pub use plan::{Destination, Endpoint, Plan, VipProbe};
 pub use report::{
-    Availability, Cause, FileFinding, Finding, InstanceReport, Report, Router, ServerFinding, Unchecked,
+    Availability, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, ServerFinding,
+    Unchecked,
 };
 pub use shell::{Shell, quote};

@@ -59,7 +59,7 @@ pub struct InstanceReport {
     /// The running daemon's verdict on the VIPs.
     pub availability: Option<Availability>,
     /// The known causes of that verdict and of the findings. They do not affect the exit status.
-    pub causes: Vec<Cause>,
+    pub causes: Vec<CauseAndRemedy>,
     pub findings: Vec<Finding>,
     /// What the run could not verify in the host's present state, and advice. Notes do not affect the exit status.
     pub notes: Vec<String>,
@@ -75,7 +75,7 @@ impl InstanceReport {
     }
 
     /// Makes `mismatches` the only causes, and removes the guesses about why another host has the VIPs.
-    pub(super) fn explain_split_brain(&mut self, mismatches: Vec<Cause>) {
+    pub(super) fn explain_split_brain(&mut self, mismatches: Vec<CauseAndRemedy>) {
         self.causes = mismatches;
         for finding in &mut self.findings {
             if finding.code == Code::DuplicateAddress {
@@ -106,7 +106,7 @@ impl Availability {
 
 /// A failure or a difference between the nodes, with its repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cause {
+pub struct CauseAndRemedy {
     pub message: String,
     pub remedy: String,
 }
