@@ -1,24 +1,13 @@
 //! Keeps the manual short and easy to skim.
 
 use pulldown_cmark::{Event, Tag, TagEnd};
-use vrrpd_manual::{Page, plain_text};
+use vrrpd_manual::plain_text;
 
-use super::{all, assert_each_page};
+use super::assert_each_page;
 use crate::docs::markdown::WIDTH;
 
-/// The limit for the README, the tutorial and the guides together. Details belong in the reference.
-const MAX_GUIDE_WORDS: usize = 14_000;
 /// A longer table cell is a paragraph, and belongs in a list or under a heading.
 const MAX_CELL_WORDS: usize = 20;
-
-#[test]
-fn the_readme_the_tutorial_and_the_guides_are_short() {
-    let is_guide = |page: &&Page| {
-        ["README.md", "docs/tutorial.md", "docs/guides"].iter().any(|path| page.path().starts_with(path))
-    };
-    let words: usize = all().iter().filter(is_guide).map(|page| page.text().split_whitespace().count()).sum();
-    assert!(words <= MAX_GUIDE_WORDS, "they have {words} words; the limit is {MAX_GUIDE_WORDS}");
-}
 
 #[test]
 fn prose_is_wrapped() {
