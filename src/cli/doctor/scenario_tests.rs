@@ -134,8 +134,8 @@ fn different_password() {
     let node = Node::lb1(WEB).master().peer_is_master(WEB).daemon("different_password");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
-      cause: Configuration mismatch: 192.0.2.2 has a different authentication type, password or key
-      action: Use the same `authentication` on all nodes.
+      cause: Configuration mismatch: 192.0.2.2 has a different authentication type, password or key; its adverts are rejected, which causes split brain
+      action: Use the same `auth_type` and `auth_pass`, or `auth_hmac` keys, on all nodes, then run `vrrpd reload`.
       error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
     1 error, 0 warnings
     exit status 2
@@ -150,8 +150,8 @@ fn different_interval() {
         .daemon("different_interval");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
-      cause: Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`)
-      action: Use the same `advert_int` on all nodes.
+      cause: Configuration mismatch: 192.0.2.2 has a different advert interval (`advert_int`); its adverts are rejected, which causes split brain
+      action: Use the same `advert_int` on all nodes, then run `vrrpd reload`.
       error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
     1 error, 0 warnings
     exit status 2
@@ -164,7 +164,7 @@ fn different_vrid() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
       cause: VRID mismatch: 192.0.2.2 advertises our VIP 192.0.2.100 with VRID 52 (ours is 51)
-      action: Use the same `virtual_router_id` on all nodes.
+      action: Use the same `virtual_router_id` on all nodes that share the VIP, then run `vrrpd reload`.
       error[duplicate-address]: this node holds 192.0.2.100, but 02:00:00:00:00:02 also answers for it
     Other routers on eth0: VRID 52 from 192.0.2.2 (VRRPv2, priority 100, 192.0.2.100)
     1 error, 0 warnings
@@ -177,9 +177,9 @@ fn different_vips() {
     let node = Node::lb2(&WEB.replace(".100", ".101")).peer_is_master(WEB).daemon("different_vips");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are not served
-      error[vrid-collision]: 192.0.2.2 also uses VRID 51, for other addresses (192.0.2.101)
+      error[vrid-collision]: 192.0.2.1 also uses VRID 51, for other addresses (192.0.2.100)
         if it is a node of this cluster, give all nodes the same `virtual_ipaddress`; otherwise give one of the two clusters another `virtual_router_id`, on all its nodes
-    Other routers on eth0: VRID 51 from 192.0.2.2 (VRRPv2, priority 100, 192.0.2.101)
+    Other routers on eth0: VRID 51 from 192.0.2.1 (VRRPv2, priority 100, 192.0.2.100)
     1 error, 0 warnings
     exit status 2
     ");
@@ -199,7 +199,7 @@ fn firewall_drops_adverts() {
     });
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a split brain
-      error[adverts-dropped]: this host drops adverts from 192.0.2.2 (3 of 3)
+      error[adverts-dropped]: this host drops adverts from 192.0.2.1 (3 of 3)
         chain `input` of table `inet filter` has policy drop
         to keep the rule after a reboot, also add it to the rules that this host loads at boot
         try: nft insert rule inet filter input meta l4proto vrrp accept
@@ -216,7 +216,7 @@ fn interface_down() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): this node cannot observe whether clients are served
       cause: Interface eth0 is down
-      action: Check the cable and the switch port.
+      action: Check with `ip link` that the interface exists and is up, then check the cable and the switch port.
       not fully checked; see below
     skipped: could not check instance web
     0 errors, 0 warnings, 1 check skipped
@@ -230,7 +230,7 @@ fn check_fails_on_one_node() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are served, but there is no standby
       cause: Health check haproxy failed: exited with status 1
-      action: Repair the service that the `vrrp_script` checks.
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
     0 errors, 0 warnings
     exit status 0
     ");
@@ -242,7 +242,7 @@ fn check_fails_on_all_nodes() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are not served
       cause: Health check haproxy failed: exited with status 1
-      action: Repair the service that the `vrrp_script` checks.
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
       error[not-served]: web is on no node: lb1 is in FAULT (check haproxy); lb2 is in FAULT (check haproxy)
     1 error, 0 warnings
     exit status 2
@@ -254,10 +254,10 @@ fn weighted_check_fails_without_a_failover() {
     let node = Node::lb1(WEB).master().daemon("weighted_check_fails_without_a_failover");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a failure on the MASTER
-      cause: Health check haproxy failed, which lowers the priority by 20: exited with status 1
-      action: Repair the service that the `vrrp_script` checks.
+      cause: Health check haproxy failed, which lowers the priority by 10: exited with status 1
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
       error[not-served]: web is held by a failing node: check haproxy is failing on lb1
-        Run `vrrpd switchover --release web` on lb1. Repair what `vrrpd status` reports on lb1.
+        Run `vrrpd switchover --release web` on lb1, and then repair that node.
     1 error, 0 warnings
     exit status 2
     ");
@@ -268,7 +268,7 @@ fn peer_stopped() {
     let node = Node::lb1(WEB).master().daemon("peer_stopped");
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are served, but there is no standby
-      cause: web has no standby: lb2 is unknown (connection refused)
+      cause: web has no standby: 192.0.2.2 is unknown (connection refused)
       action: Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.
     0 errors, 0 warnings
     exit status 0
