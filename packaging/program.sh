@@ -35,9 +35,8 @@ require "cargo (https://rustup.rs)" "${needs[@]}" || missing=1
 [ "$missing" = 0 ] || exit 1
 [ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 
-version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
-out=$(realpath -m "${OUT:-target/packages}")
-mkdir -p "$out"
+# Report an unusable output directory before the build too.
+mkdir -p "${OUT:-target/packages}"
 program=${VRRPD:-$(packaging/binary.sh "$target")}
 program=$(realpath -e "$program")
 [[ $(LC_ALL=C readelf --file-header "$program") =~ Machine:[^:]*\ $machine ]] || fail "$program is not built for $arch"
@@ -47,26 +46,11 @@ fi
 if [ "$libc" = gnu ] && ! links_to "$program" libssl.so; then
     echo "$0: warning: $program contains its own OpenSSL, which the system's updates do not patch" >&2
 fi
-# Make the packages reproducible.
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || echo 0)}
-export SOURCE_DATE_EPOCH
-umask 022
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-
-# Writes the documentation, as Markdown and HTML, and the examples into the new directory $1.
-write_manual() {
-    cargo run --quiet --locked -p vrrpd-manual --example html "$1"
-}
+start_build target/packages
 
 # Installs the binary as $1. Static artifacts have no separate package for symbols, so it keeps the function names for
 # backtraces.
 install_static_program() {
     "${binutils}strip" --strip-debug -o "$1" "$program"
     chmod 755 "$1"
-}
-
-# write_tar DIRECTORY MEMBER: prints a reproducible archive.
-write_tar() {
-    tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$1" -cf - "$2"
 }

@@ -42,3 +42,22 @@ debian_architecture() {
         *) echo "$1" ;;
     esac
 }
+
+# start_build DEFAULT_OUT: sets `version`; `out`, the output directory; and `work`, a temporary directory.
+# shellcheck disable=SC2034
+start_build() {
+    version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
+    out=$(realpath -m "${OUT:-$1}")
+    mkdir -p "$out"
+    # Make the packages reproducible. In a source archive, every file has the time of the commit.
+    SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || stat -c %Y Cargo.toml)}
+    export SOURCE_DATE_EPOCH
+    umask 022
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+}
+
+# write_tar DIRECTORY MEMBER: prints a reproducible archive.
+write_tar() {
+    tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$1" -cf - "$2"
+}

@@ -6,21 +6,15 @@ cd "$(dirname "$0")/../.."
 needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)")
 libc=gnu
 . packaging/program.sh
+. packaging/recipes.sh
 
-packaging/notices.sh "$target" "$program" > "$work/notices.txt"
-write_manual "$work/manual"
-rpmbuild -bb --quiet --target "${target%%-*}-linux" packaging/rpm/vrrpd.spec \
+write_working_tree | gzip -1 > "$work/vrrpd-$version.tar.gz"
+write_spec > "$work/vrrpd.spec"
+VRRPD=$program CARGO_TARGET_DIR=$(target_directory) reproducible_rpmbuild -bb "$work/vrrpd.spec" \
+    --target "${target%%-*}-linux" \
     --define "_topdir $work" \
+    --define "_sourcedir $work" \
     --define "_rpmdir $out" \
     --define "_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm" \
-    --define "use_source_date_epoch_as_buildtime 1" \
-    --define "clamp_mtime_to_source_date_epoch 1" \
-    --define "build_mtime_policy clamp_to_source_date_epoch" \
-    --define "_buildhost localhost" \
-    --define "version_of_vrrpd $version" \
-    --define "binutils $binutils%{nil}" \
-    --define "program $program" \
-    --define "notices $work/notices.txt" \
-    --define "manual $work/manual" \
-    --define "sources $PWD"
+    --define "binutils $binutils%{nil}"
 ls "$out"/*.rpm

@@ -1,5 +1,7 @@
-# build.sh has already built the binary, and defines the macros with the paths.
-# The debuginfo package is defined below, because only some distributions' rpm generates one.
+# packaging/recipes.sh fills in the version, the bundled crates and the changelog. packaging/contents.sh describes the
+# environment variables VRRPD and PROFILE. In a cross build, the macro `binutils` is the prefix of strip and objcopy.
+
+# This file splits off the symbols and compresses the manual pages, because each distribution's rpm does so differently.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
@@ -7,17 +9,31 @@
 %{!?_unitdir: %global _unitdir /usr/lib/systemd/system}
 
 Name: vrrpd
-Version: %{version_of_vrrpd}
-Release: 1
+Version: @VERSION@
+Release: 1%{?dist}
 Summary: VRRP failover daemon that reads keepalived.conf
-License: Apache-2.0
+# vrrpd itself has the first license. notices.txt has those of each crate and of Rust's standard library.
+License: Apache-2.0 AND MIT AND Unicode-3.0
+# packaging/source/build.sh creates this archive, which includes the crates.
+Source0: vrrpd-%{version}.tar.gz
+ExclusiveArch: x86_64 aarch64
+
+BuildRequires: binutils
+BuildRequires: cargo >= 1.89
+BuildRequires: gcc
+BuildRequires: pkgconfig
+BuildRequires: pkgconfig(libpcre2-8)
+BuildRequires: pkgconfig(openssl)
+BuildRequires: rust >= 1.89
 # rpmbuild derives the dependencies on libraries from the binary. create-user needs one of these packages.
 Requires(post): (systemd or shadow-utils or shadow)
 Requires(post): grep
+@BUNDLED_CRATES@
 
 %description
-vrrpd moves virtual IP addresses from a failed node to a healthy one. It implements VRRP versions 2 and 3, and is a
-drop-in replacement for keepalived, with the same configuration file, options, signals and notify scripts.
+vrrpd moves virtual IP addresses from a failed node to a healthy one. It
+implements VRRP versions 2 and 3, and is a drop-in replacement for keepalived,
+with the same configuration file, options, signals and notify scripts.
 
 %package keepalived
 Summary: keepalived compatibility package for vrrpd
@@ -28,8 +44,8 @@ Provides: keepalived = 2.4.3
 Conflicts: keepalived
 
 %description keepalived
-Provides the keepalived command and keepalived.service, both of which run vrrpd. The configuration in /etc/keepalived is
-kept.
+Provides the keepalived command and keepalived.service, both of which run vrrpd.
+The configuration in /etc/keepalived is kept.
 
 %package debuginfo
 Summary: Debug symbols for vrrpd
@@ -38,15 +54,23 @@ AutoReqProv: no
 %description debuginfo
 Function names and line numbers for backtraces and profiles of vrrpd.
 
+%prep
+%setup -q
+
+%build
+export CARGO_BUILD_JOBS=${CARGO_BUILD_JOBS:-${RPM_BUILD_NCPUS:-default}}
+packaging/contents.sh %{_target_cpu}-unknown-linux-gnu
+
 %install
-cd %{sources}
+# The paths are literal because the units and scripts name them. On Fedora, the macro for /usr/sbin means /usr/bin.
+program=target/contents/vrrpd
 put() { install -D -m "$1" "$2" "%{buildroot}$3"; }
-put 755 %{program} /usr/sbin/vrrpd
+put 755 $program /usr/sbin/vrrpd
 # Debuggers and Rust's backtraces find the symbols by the build ID.
-symbols=/usr/lib/debug/.build-id/$(LC_ALL=C readelf -n %{program} | sed -n 's|.*Build ID: \(..\)|\1/|p').debug
-put 644 %{program} $symbols
-%{binutils}objcopy --only-keep-debug --compress-debug-sections %{buildroot}$symbols
-%{binutils}strip %{buildroot}/usr/sbin/vrrpd
+symbols=/usr/lib/debug/.build-id/$(LC_ALL=C readelf -n $program | sed -n 's|.*Build ID: \(..\)|\1/|p').debug
+put 644 $program $symbols
+%{?binutils}objcopy --only-keep-debug --compress-debug-sections %{buildroot}$symbols
+%{?binutils}strip %{buildroot}/usr/sbin/vrrpd
 put 755 packaging/upgrade-service /usr/lib/vrrpd/upgrade-service
 put 755 packaging/create-user /usr/lib/vrrpd/create-user
 put 644 packaging/systemd/vrrpd.sysusers /usr/lib/sysusers.d/vrrpd.conf
@@ -61,9 +85,11 @@ put 644 packaging/completions/vrrpd.bash /usr/share/bash-completion/completions/
 put 644 packaging/completions/_vrrpd /usr/share/zsh/site-functions/_vrrpd
 put 644 packaging/completions/vrrpd.fish /usr/share/fish/vendor_completions.d/vrrpd.fish
 put 644 packaging/debian/vrrpd-bus.conf /usr/share/dbus-1/system.d/vrrpd-bus.conf
-put 644 LICENSE /usr/share/doc/vrrpd/LICENSE
-put 644 %{notices} /usr/share/doc/vrrpd/notices.txt
-cp -r %{manual}/. %{buildroot}/usr/share/doc/vrrpd
+put 644 LICENSE /usr/share/licenses/vrrpd/LICENSE
+put 644 target/contents/notices.txt /usr/share/licenses/vrrpd/notices.txt
+mkdir -p %{buildroot}/usr/share/doc
+cp -r target/contents/manual %{buildroot}/usr/share/doc/vrrpd
+ln -sf ../../licenses/vrrpd/LICENSE ../../licenses/vrrpd/notices.txt %{buildroot}/usr/share/doc/vrrpd/
 chmod -R u=rwX,go=rX %{buildroot}/usr/share/doc/vrrpd
 mkdir -p %{buildroot}/etc/keepalived
 gzip -9n %{buildroot}%{_mandir}/man*/*
@@ -88,6 +114,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/share/zsh/site-functions/_vrrpd
 /usr/share/fish/vendor_completions.d/vrrpd.fish
 /usr/share/dbus-1/system.d/vrrpd-bus.conf
+%license /usr/share/licenses/vrrpd
 %doc /usr/share/doc/vrrpd
 
 %files debuginfo
@@ -124,3 +151,7 @@ systemctl daemon-reload > /dev/null 2>&1 || :
 %posttrans
 /usr/lib/vrrpd/upgrade-service vrrpd.service || :
 [ "$(readlink /usr/sbin/keepalived)" != vrrpd ] || /usr/lib/vrrpd/upgrade-service keepalived.service || :
+
+%changelog
+* @DATE@ @MAINTAINER@ - @VERSION@-1
+- See /usr/share/doc/vrrpd/docs/CHANGELOG.md.
