@@ -13,9 +13,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/packages/checks.sh
+. tests/packages/root.sh
 
-cache=${PACKAGES_CACHE:-$(realpath -m "${CARGO_TARGET_DIR:-target}")/downloads/packages}
-suite=bookworm
 tests/setup/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl pkg-config libssl-dev libpcre2-dev
 
 work=$(mktemp -d)
@@ -56,23 +55,6 @@ has_user() {
         has "$(inside getent passwd vrrpd)" ':/usr/sbin/nologin$'
 }
 
-# Unpacks a fresh Debian with keepalived's dependencies, and caches keepalived's package.
-debian() {
-    if [ ! -e "$cache/debian.tar" ]; then
-        mkdir -p "$cache"
-        (cd "$cache" && apt-get download -q keepalived && mv keepalived_*.deb keepalived.deb)
-        local libraries
-        libraries=$(dpkg-deb -f "$cache/keepalived.deb" Depends | tr ',' '\n' | awk '{ print $1 }' | paste -sd,)
-        mmdebstrap --quiet --variant=minbase \
-            --include="systemd,systemd-sysv,dbus,kmod,procps,init-system-helpers,passwd,$libraries" \
-            "$suite" "$cache/part.tar" /etc/apt/sources.list.d/debian.sources
-        mv "$cache/part.tar" "$cache/debian.tar"
-    fi
-    rm -rf "$work/root"
-    mkdir "$work/root"
-    tar -C "$work/root" -xf "$cache/debian.tar"
-}
-inside() { chroot "$work/root" /usr/bin/env DEBIAN_FRONTEND=noninteractive LC_ALL=C PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"; }
 # Lists all files except the state of the package managers and the backups of the user database.
 files() {
     (cd "$work/root" && find . \( -path ./var/lib/dpkg -o -path ./var/lib/rpm -o -path ./var/log -o -path ./var/cache \
@@ -193,7 +175,6 @@ test_purge() {
     check "a removal stops it" is "$(systemctl_calls 'stop keepalived' inside dpkg -r vrrpd-keepalived)" 1
 }
 
-packaged() { rpm --root "$work/root" --dbpath /var/lib/rpm --nodeps "$@"; }
 test_rpm() {
     debian
     # RPM distributions have these directories.
