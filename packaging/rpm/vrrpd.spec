@@ -91,7 +91,8 @@ mkdir -p %{buildroot}/usr/share/doc
 cp -r target/contents/manual %{buildroot}/usr/share/doc/vrrpd
 ln -sf ../../licenses/vrrpd/LICENSE ../../licenses/vrrpd/notices.txt %{buildroot}/usr/share/doc/vrrpd/
 chmod -R u=rwX,go=rX %{buildroot}/usr/share/doc/vrrpd
-mkdir -p %{buildroot}/etc/keepalived
+put 644 /dev/null /etc/keepalived/keepalived.conf
+put 644 /dev/null /etc/sysconfig/keepalived
 gzip -9n %{buildroot}%{_mandir}/man*/*
 ln -s vrrpd %{buildroot}/usr/sbin/keepalived
 mkdir -p %{buildroot}/usr/bin
@@ -101,6 +102,10 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 
 %files
 %dir /etc/keepalived
+# Removing keepalived renames its edited files to .rpmsave unless another package owns them. rpm never writes, renames or
+# deletes a ghost configuration file.
+%ghost %config(noreplace) %verify(not mode user group) /etc/keepalived/keepalived.conf
+%ghost %config(noreplace) %verify(not mode user group) /etc/sysconfig/keepalived
 %config(noreplace) /etc/sysconfig/vrrpd
 /usr/sbin/vrrpd
 /usr/lib/vrrpd
@@ -121,6 +126,9 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/lib/debug
 
 %files keepalived
+# The installed vrrpd may be 0.9.0, which does not own these files.
+%ghost %config(noreplace) %verify(not mode user group) /etc/keepalived/keepalived.conf
+%ghost %config(noreplace) %verify(not mode user group) /etc/sysconfig/keepalived
 /usr/sbin/keepalived
 /usr/bin/genhash
 %{_unitdir}/keepalived.service
