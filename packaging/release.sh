@@ -1,6 +1,7 @@
 #!/bin/bash
-# Builds every artifact of a release into target/packages/release-VERSION: the Debian and RPM packages, the container
-# images, the static binaries, an SBOM for each binary, and SHA256SUMS. That directory exists only after a complete build.
+# Builds every artifact of a release into target/packages/release-VERSION: the Debian and RPM packages with their source
+# packages, the container images, the static binaries, an SBOM for each binary, and SHA256SUMS. That directory exists only
+# after a complete build.
 #
 #   packaging/release.sh [TAG]
 #
@@ -32,6 +33,11 @@ artifacts=(
     "static arm64 aarch64-unknown-linux-musl vrrpd-$version-aarch64-unknown-linux-musl.tar.gz"
     "static armhf armv7-unknown-linux-musleabihf vrrpd-$version-armv7-unknown-linux-musleabihf.tar.gz"
 )
+# The artifacts that contain no binary. Each line has a directory of packaging/ and the files that it must produce.
+portable_artifacts=(
+    "source vrrpd_$version.orig.tar.gz vrrpd_$version-1.debian.tar.xz vrrpd_$version-1.dsc vrrpd-$version-1.src.rpm"
+    "selinux vrrpd-selinux-$version-1.noarch.rpm vrrpd-selinux-$version-1.src.rpm"
+)
 mapfile -t targets < <(printf '%s\n' "${artifacts[@]//$'\n'/}" | cut -d' ' -f3 | sort -u)
 declare -A binaries
 expected=()
@@ -55,6 +61,9 @@ check_tools() {
         binary=$(prebuilt "$target")
         CHECK_TOOLS=1 ARCH=$arch VRRPD=$binary "packaging/$kind/build.sh" || status=1
         [ -z "$binary" ] || require "$binary (PREBUILT)" || status=1
+    done
+    for artifact in "${portable_artifacts[@]}"; do
+        CHECK_TOOLS=1 "packaging/${artifact%% *}/build.sh" || status=1
     done
     packaging/sbom.py --help > /dev/null || status=1
     return "$status"
@@ -83,6 +92,17 @@ build_packages() {
     done
 }
 
+build_portable_packages() {
+    local artifact kind files
+    for artifact in "${portable_artifacts[@]}"; do
+        read -r kind files <<< "$artifact"
+        heading "$kind"
+        OUT=$staging "packaging/$kind/build.sh" > /dev/null
+        read -r -a files <<< "$files"
+        expected+=("${files[@]}")
+    done
+}
+
 # Fails if a file is missing or empty, or if a packaging script produced one that this script does not know.
 check_files() {
     diff -U0 --label expected --label built <(printf '%s\n' "${expected[@]}" | sort) \
@@ -97,6 +117,7 @@ staging=$release.partial
 rm -rf "$release" "$staging"
 mkdir -p "$staging"
 trap 'rm -rf "$staging"' EXIT
+build_portable_packages
 build_binaries
 build_packages
 check_files
