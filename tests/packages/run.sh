@@ -3,7 +3,7 @@
 #
 #   tests/packages/run.sh                  # all tests, with the dist builds; takes minutes
 #   tests/packages/run.sh unit container   # a selection of deb, takeover, purge, rpm, unit, container, docker,
-#                                          # pre_commit, guest, last_resort
+#                                          # pre_commit, guest, last_resort, rpm_configuration, source
 #
 # VRRPD names a prebuilt binary for the Debian and RPM packages, and STATIC_VRRPD one for the image; packaging/binary.sh
 # builds both. platforms.sh tests the other architectures.
@@ -88,9 +88,9 @@ test_deb() {
     rm "$work/root/bin/systemd-sysusers"
     check "the .deb can be installed without systemd-sysusers" inside dpkg -i "${debs[0]}"
     check "and then creates the user too" has_user
-    # A publisher of the packages replaces the maintainer's address.
-    check "lintian has no error" lintian --allow-root --fail-on error \
-        --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog "$OUT"/*.deb
+    check "lintian has no error" lintian --allow-root --fail-on error "$OUT"/*.deb
+    check "the .debs can be made again" env OUT="$work/again" packaging/debian/build.sh
+    check "and are the same" diff <(cd "$OUT" && sha256sum ./*.deb) <(cd "$work/again" && sha256sum ./*.deb)
 }
 
 # restarts NAME COMMAND...: prints how often COMMAND makes the packages restart NAME.service.
@@ -178,7 +178,7 @@ test_purge() {
 test_rpm() {
     debian
     # RPM distributions have these directories.
-    mkdir -p "$work"/root/{etc/sysconfig,usr/share/fish/vendor_completions.d,usr/share/zsh/site-functions}
+    mkdir -p "$work"/root/{etc/sysconfig,usr/share/licenses,usr/share/fish/vendor_completions.d,usr/share/zsh/site-functions}
     files > "$work/before"
     # The libraries come from Debian, so rpm cannot know of them.
     check "the .rpms can be installed" packaged -i "$OUT"/*.rpm
@@ -206,6 +206,10 @@ test_rpm() {
     files > "$work/after"
     check "nothing of them is left" diff "$work/before" "$work/after"
 }
+
+test_rpm_configuration() { tests/packages/rpm_configuration.sh "$OUT" || failed=1; }
+# Without VRRPD, so that the recipes compile the daemon.
+test_source() { env --unset VRRPD tests/packages/source.sh || failed=1; }
 
 test_unit() {
     debian
@@ -411,7 +415,7 @@ test_last_resort() {
 # A PATH with only the commands that the build scripts need in order to report missing tools.
 mkdir "$work/bare"
 ln -s "$(command -v bash)" "$(command -v dirname)" "$work/bare/"
-for tool in debian:dh rpm:rpmbuild container:gzip static:gzip; do
+for tool in debian:dh rpm:rpmbuild container:gzip static:gzip source:dpkg-source source:rpmbuild; do
     check "packaging/${tool%:*}/build.sh names what is missing before it builds" \
         has "$(PATH=$work/bare packaging/"${tool%:*}"/build.sh 2>&1)" "missing: ${tool#*:} \\(package"
 done
@@ -424,7 +428,7 @@ debs=("/tmp/vrrpd_$version-1_$arch.deb" "/tmp/vrrpd-keepalived_$version-1_all.de
 for kind in debian rpm; do
     check "packaging/$kind/build.sh" packaging/$kind/build.sh
 done
-[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest last_resort
+[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest last_resort rpm_configuration source
 for name in "$@"; do
     echo "## $name"
     "test_$name"
