@@ -44,8 +44,8 @@ Provides: keepalived = 2.4.3
 Conflicts: keepalived
 
 %description keepalived
-Provides the keepalived command and keepalived.service, both of which run vrrpd.
-The configuration in /etc/keepalived is kept.
+Provides the keepalived command and keepalived.service, both of which run
+vrrpd. The configuration in /etc/keepalived is kept.
 
 %package debuginfo
 Summary: Debug symbols for vrrpd
