@@ -5,6 +5,9 @@
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
+# With these defaults of RHEL and Fedora, rpm would discard the file list of vrrpd-debuginfo.
+%global _debuginfo_subpackages 0
+%global _debugsource_packages 0
 # rpm on other distributions does not define this macro.
 %{!?_unitdir: %global _unitdir /usr/lib/systemd/system}
 

@@ -29,15 +29,16 @@ pair_fails_over() {
 }
 
 test_deb() {
-    local tree=$work/deb/tree
     mkdir "$work/deb"
-    check "dpkg-source extracts the package" offline "$work/deb" dpkg-source -x "$work"/source/*.dsc tree
+    check "dpkg-source extracts the package" offline "$work/deb" dpkg-source -x "$work"/source/*.dsc
+    local tree
+    tree=$(echo "$work"/deb/vrrpd-*/)
     rebuild "$tree" dpkg-buildpackage -d --no-sign
-    cp "$work"/deb/vrrpd* "$packages/"
+    cp "$work"/deb/vrrpd*_* "$packages/"
 
     check "the tree can be cleaned" offline "$tree" debian/rules clean
-    check "the sources are then unchanged" tar -C "$tree" --strip-components 1 --compare -f "$work"/source/*.orig.tar.gz
-    check "dpkg-source builds the package again" offline "$work/deb" dpkg-source -b tree
+    check "the sources are then unchanged" tar -C "$work/deb" --compare -f "$work"/source/*.orig.tar.gz
+    check "dpkg-source builds the package again" offline "$work/deb" dpkg-source -b "$tree"
     check "and it is the same" cmp "$work"/source/*.dsc "$work"/deb/*.dsc
 
     debian
@@ -48,7 +49,9 @@ test_deb() {
 }
 
 test_rpm() {
-    rebuild "$work" rpmbuild --rebuild --nodeps --define "_topdir $work/rpm" "$work"/source/*.src.rpm
+    # These defaults of RHEL and Fedora affect vrrpd-debuginfo.
+    local macros=(-D "_enable_debug_packages 1" -D "_debuginfo_subpackages 1" -D "_debugsource_packages 1")
+    rebuild "$work" rpmbuild --rebuild --nodeps -D "_topdir $work/rpm" "${macros[@]}" "$work"/source/*.src.rpm
     cp "$work"/rpm/RPMS/*/*.rpm "$work"/source/*.src.rpm "$packages/"
 
     debian
