@@ -29,7 +29,8 @@ LICENSE_TEXTS = {
 EMBEDDED_WORKS = {"regex-syntax-*/src/unicode_tables": "Unicode-DFS-2016", "tracing-core-*/src/spin": "MIT"}
 
 LICENSE_FILE = re.compile(r"licen[cs]e|copying|copyright|notice", re.IGNORECASE)
-COPYRIGHT_LINE = re.compile(r"^[ \t]*Copyright +(?:\([cC]\) +|© +|(?=\d))(\S.*)", re.MULTILINE)
+# Matches neither a template, such as "[year] [fullname]", nor years without a name.
+COPYRIGHT_LINE = re.compile(r"^[ \t]*Copyright +(?:\([cC]\) +|© +|(?=\d))(?!\[)(.*[A-Za-z].*)", re.MULTILINE)
 
 CARGO_CONFIGURATION = """\
 [source.crates-io]
