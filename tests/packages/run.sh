@@ -88,7 +88,7 @@ test_deb() {
     rm "$work/root/bin/systemd-sysusers"
     check "the .deb can be installed without systemd-sysusers" inside dpkg -i "${debs[0]}"
     check "and then creates the user too" has_user
-    check "lintian has no error" lintian --allow-root --fail-on error "$OUT"/*.deb
+    check "lintian has no error" lint_debs "$OUT"
     check "the .debs can be made again" env OUT="$work/again" packaging/debian/build.sh
     check "and are the same" diff <(cd "$OUT" && sha256sum ./*.deb) <(cd "$work/again" && sha256sum ./*.deb)
 }

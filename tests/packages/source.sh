@@ -45,7 +45,7 @@ test_deb() {
     cp "$packages"/*.deb "$work/root/tmp/"
     check "the rebuilt packages can be installed" inside sh -c 'dpkg -i /tmp/*.deb'
     check "a pair fails over" pair_fails_over
-    check "lintian has no error" lintian --allow-root --fail-on error "$packages"/*.{dsc,deb}
+    check "lintian has no error" lint_debs "$packages" "$packages"/*.dsc
 }
 
 test_rpm() {
