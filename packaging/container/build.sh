@@ -16,6 +16,7 @@ mkdir -m 1777 "$root/tmp"
 install_static_program "$root/usr/sbin/vrrpd"
 ln -s vrrpd "$root/usr/sbin/keepalived"
 install -m 644 LICENSE "$root/usr/share/doc/vrrpd/"
+# The Containerfile has the same ID.
 # The host sees this ID too. It is outside the ranges that useradd and systemd allocate from, and within the 65,536 IDs
 # that a user namespace normally maps.
 id=61112
@@ -58,11 +59,15 @@ config=$(blob "$work/config" config.v1+json)
 printf '{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json","config":%s,"layers":[%s]}' \
     "$config" "$layer" > "$work/manifest"
 manifest=$(blob "$work/manifest" manifest.v1+json)
-printf '{"schemaVersion":2,"manifests":[%s,"annotations":{"org.opencontainers.image.ref.name":"vrrpd:%s"}}]}' \
-    "${manifest%\}}" "$version" > "$image/index.json"
+# The kubelet finds only a qualified name, which containerd takes from its own annotation. A second entry for that name
+# would make skopeo reject the archive unless the user selects an image.
+cat > "$image/index.json" << END
+{"schemaVersion":2,"manifests":[${manifest%\}},"annotations":{
+"org.opencontainers.image.ref.name":"vrrpd:$version","io.containerd.image.name":"localhost/vrrpd:$version"}}]}
+END
 printf '{"imageLayoutVersion":"1.0.0"}' > "$image/oci-layout"
 # Docker's classic image store ignores the OCI index, and reads this file instead.
-printf '[{"Config":"%s","RepoTags":["vrrpd:%s"],"Layers":["%s"]}]' \
-    "$(blob_path "$config")" "$version" "$(blob_path "$layer")" > "$image/manifest.json"
+printf '[{"Config":"%s","RepoTags":["vrrpd:%s","localhost/vrrpd:%s"],"Layers":["%s"]}]' \
+    "$(blob_path "$config")" "$version" "$version" "$(blob_path "$layer")" > "$image/manifest.json"
 write_tar "$image" . > "$out/vrrpd-$version-$arch.oci.tar"
 ls "$out/vrrpd-$version-$arch.oci.tar"
