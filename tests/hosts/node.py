@@ -8,7 +8,7 @@ import time
 from machine import Failure, host
 
 # In seconds. Only a failing test waits this long.
-TIMEOUT = 60
+TIMEOUT = 180
 
 # Process 1 of the node. It reaps orphans until its stdin is closed, and its exit ends all other processes.
 INIT = """
@@ -48,7 +48,8 @@ def wait_for(description, condition):
 class Node:
     """Has systemd's default sysctls and an unconfigured eth0. The output of its daemons is in `directory`."""
 
-    def __init__(self, work, number, vrrpd):
+    def __init__(self, work, number, vrrpd, init=INIT, prefix=()):
+        """`init` is the script of process 1. `prefix` is a command that wraps every process of the node."""
         self.name = f"node{number}"
         self.ipv4 = f"192.0.2.{number}/24"
         self.ipv6 = f"2001:db8::{number}/64"
@@ -56,13 +57,13 @@ class Node:
         self.daemons = {}
         (self.directory / "overlay").mkdir(parents=True)
         self.unshare = subprocess.Popen(
-            ["unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "bash", "-ec", INIT],
+            [*prefix, "unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "bash", "-ec", init],
             env={**ENVIRONMENT, "ROOTFS": os.environ["ROOTFS"], "VRRPD": vrrpd},
             cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         if self.unshare.stdout.readline() != "ready\n":
             raise Failure(f"{self.name} did not start")
         pid = self.unshare.pid
-        self.shell = ["nsenter", f"--target={pid}", "--mount", "--net", "--uts", "--ipc", "--cgroup",
+        self.shell = [*prefix, "nsenter", f"--target={pid}", "--mount", "--net", "--uts", "--ipc", "--cgroup",
                       f"--pid=/proc/{pid}/ns/pid_for_children", "sh", "-ec"]
         host(f"ip link add {self.name} up master lan type veth peer name eth0 netns {pid}")
 
