@@ -1,7 +1,6 @@
 """A node on the test's bridge: new namespaces, whose root is a temporary overlay on $ROOTFS."""
 
 import os
-import socket
 import subprocess
 import time
 
@@ -71,11 +70,11 @@ class Node:
         return self
 
     def __exit__(self, *_):
+        # Closing TCP connections can keep the namespace for minutes, and the next scenario needs the interface name.
+        host(f"ip link delete {self.name}")
         self.unshare.communicate()
         for daemon in self.daemons.values():
             daemon.wait()
-        # The kernel destroys the namespace in the background, and the next scenario needs the interface name.
-        wait_for(f"{self.name} has left the bridge", lambda: self.name not in dict(socket.if_nameindex()).values())
 
     def call(self, command, stdin=""):
         return subprocess.run([*self.shell, command], env=ENVIRONMENT, input=stdin, text=True, timeout=TIMEOUT,
