@@ -96,6 +96,8 @@ class Guest:
     The binary `vrrpd` is installed with the packaged unit, unless it is None.
     """
 
+    init_template = INIT
+
     def __init__(self, work, number, vrrpd, disk=None, name=None):
         self.name = name or f"node{number}"
         self.address = f"192.0.2.{number}"
@@ -107,7 +109,7 @@ class Guest:
         (self.directory / "lib").mkdir(parents=True)
         (self.directory / "lib/modules").symlink_to("/usr/lib/uml/modules")
         init = self.directory / "init"
-        init.write_text(INIT.format(directory=self.directory, name=self.name, address=self.address))
+        init.write_text(self.init_template.format(directory=self.directory, name=self.name, address=self.address))
         init.chmod(0o755)
 
         for unit, text in UNITS.items():
