@@ -1,0 +1,76 @@
+"""A guest that boots from a copy of the labeled disk in $DISK, with SELinux in enforcing mode."""
+
+import os
+import re
+import shlex
+import uuid
+
+from machine import VIP, Guest, host, wait_for
+
+# systemd loads the policy. The guest boots in permissive mode, because the policy is not written for Debian.
+INIT = """#!/bin/bash -e
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+mount -t proc proc /proc
+modprobe -d {directory} -a ipv6 unix af_packet macvlan veth nf_tables ip_vs ip_vs_rr
+echo 0 > /proc/sys/kernel/printk_ratelimit
+mount /dev/ubda /mnt
+cd /mnt
+cp -r {directory}/files/. .
+sed -i s/^SELINUX=.*/SELINUX=permissive/ etc/selinux/config
+mount -t devtmpfs devtmpfs dev
+hostname {name}
+ip link set vec0 name eth0 up
+ip address add {address}/24 dev eth0
+pivot_root . mnt
+exec chroot . /lib/systemd/systemd --unit=test.target
+"""
+
+# Through env, the shell runs as unconfined_service_t. Like a login of root, it then runs vrrpd without a transition.
+ROOT_SHELL = "[Service]\nExecStart=\nExecStart=-/usr/bin/env /bin/sh\n"
+
+
+class Node(Guest):
+    init_template = INIT
+
+    def __init__(self, work, number):
+        disk = work / f"disk{number}"
+        host(f"cp --sparse=always {shlex.quote(os.environ['DISK'])} {disk}")
+        super().__init__(work, number, None, disk=disk)
+        self.arguments += ["mem=1G", "log_buf_len=8M"]
+        self.add_unit("shell@.service.d/context.conf", ROOT_SHELL)
+
+    def enforce(self):
+        self.run("restorecon -RF /etc /run /dev /var /tmp /usr/local /usr/libexec && setenforce 1")
+
+    def call(self, command):
+        """Confined programs, such as semodule, may write to a pipe but not to the shell's socket."""
+        return super().call(shlex.join(["bash", "-o", "pipefail", "-c", f"({command}) 2>&1 | cat"]))
+
+    def call_from(self, domain, command):
+        """Runs `command` in a service whose shell is the entry point of `domain`, and returns its status and output."""
+        shell = f"/usr/local/bin/sh-{domain}"
+        self.run(f"cp -n /bin/dash {shell} && chcon -t {domain.removesuffix('_t')}_exec_t {shell}")
+        tag = uuid.uuid4().hex
+        script = f'read context < /proc/self/attr/current; echo "$context"; {command}'
+        status, _ = self.call(f"systemd-run --wait -p KillMode=process -p SyslogIdentifier={tag} {shell} -c {shlex.quote(script)}")
+        context, _, output = self.run(f"journalctl --sync && journalctl -o cat -t {tag}").partition("\n")
+        assert f":{domain}:" in context, f"the command ran as {context}"
+        return status, output
+
+    def domains(self):
+        """Returns the domains of the daemon's processes."""
+        return {label.split(":")[2] for label in self.run("ps -o label= -C vrrpd,keepalived").split()}
+
+    def take_denials(self):
+        """Returns the denials since the last call that involve the daemon or its files."""
+        return re.findall(r"avc: +denied.*(?:keepalived|vrrpd).*", self.run("dmesg --read-clear"))
+
+    def has_vip(self):
+        return f"{VIP}/" in self.run("ip -o address")
+
+    def wait_for_vip(self, is_held=True):
+        wait_for(f"{self.name} {'holds' if is_held else 'has released'} the VIP", lambda: self.has_vip() == is_held)
+
+    def eventually(self, description, command):
+        wait_for(description, lambda: self.succeeds(command))
+        print(f"ok: {description}", flush=True)
