@@ -48,9 +48,9 @@ if [ "$libc" = gnu ] && ! links_to "$program" libssl.so; then
 fi
 start_build target/packages
 
-# Installs the binary as $1. Static artifacts have no separate package for symbols, so it keeps the function names for
-# backtraces.
-install_static_program() {
+# Installs the binary as $1. Archives and images have no separate package for symbols, so it keeps the function names
+# for backtraces.
+install_program() {
     "${binutils}strip" --strip-debug -o "$1" "$program"
     chmod 755 "$1"
 }

@@ -13,12 +13,11 @@ image=$work/image
 mkdir -p "$root"/{dev,etc/keepalived,proc,run,sys,usr/sbin,usr/share/doc/vrrpd} "$image/blobs/sha256"
 mkdir -m 1777 "$root/tmp"
 
-install_static_program "$root/usr/sbin/vrrpd"
+install_program "$root/usr/sbin/vrrpd"
 ln -s vrrpd "$root/usr/sbin/keepalived"
 install -m 644 LICENSE "$root/usr/share/doc/vrrpd/"
-# The Containerfile has the same ID.
 # The host sees this ID too. It is outside the ranges that useradd and systemd allocate from, and within the 65,536 IDs
-# that a user namespace normally maps.
+# that a user namespace normally maps. The Containerfile has the same ID.
 id=61112
 printf '%s\n' root:x:0:0:root:/:/none "vrrpd:x:$id:$id:vrrpd:/:/none" nobody:x:65534:65534:nobody:/:/none > "$root/etc/passwd"
 printf '%s\n' root:x:0: "vrrpd:x:$id:" nogroup:x:65534: > "$root/etc/group"

@@ -10,7 +10,7 @@ libc=gnu
 
 context=$work/container-$arch
 mkdir "$context"
-install_static_program "$context/vrrpd"
+install_program "$context/vrrpd"
 install -m 644 LICENSE packaging/container/Containerfile "$context/"
 # Docker looks only for this name.
 ln -s Containerfile "$context/Dockerfile"

@@ -9,7 +9,7 @@ libc=musl
 
 name=vrrpd-$version-$target
 mkdir -p "$work/archive/$name"
-install_static_program "$work/archive/$name/vrrpd"
+install_program "$work/archive/$name/vrrpd"
 packaging/notices.sh "$target" "$program" > "$work/archive/$name/notices.txt"
 install -m 644 LICENSE packaging/systemd/{vrrpd.service,vrrpd.sysusers,strict.conf} "$work/archive/$name/"
 write_tar "$work/archive" "$name" | gzip -9n > "$out/$name.tar.gz"
