@@ -11,9 +11,9 @@ usage="usage, as root:
   tests/run.sh               the tests of cargo test, and real daemons in at least one scenario for each feature
   tests/run.sh ci            also most other system tests, and upgrades from the last release; .ci/run calls this
   tests/run.sh all           also the older releases, the vendored OpenSSL, long simulations and full matrices
-  tests/run.sh release       also systemd, a database, hosts, packages and platforms; needs keepalived 2.4.3
+  tests/run.sh release       also systemd, a database, hosts, packages, containers, SELinux and platforms
   tests/run.sh only NAME...  the system tests whose names contain NAME; also takes options of cargo nextest run
-KEEPALIVED=PATH selects the keepalived to test against."
+KEEPALIVED=PATH selects the keepalived to test against. release needs version 2.4.3, and SELINUX_POLICY."
 
 case $* in
     '' | ci | all | release | 'only '?*) ;;
@@ -203,6 +203,8 @@ all_tier() {
 release_tier() {
     local vrrpd=$target/release/vrrpd
     stage "tools for the other platforms" has_cross_tools
+    CHECK_TOOLS=1 stage "tools for containers" tests/packages/containers/run.sh
+    CHECK_TOOLS=1 stage "policy for SELinux" tests/packages/selinux.sh "$vrrpd"
     all_tier
 
     # If the build fails, the suites must not test an earlier binary.
@@ -212,6 +214,8 @@ release_tier() {
     stage "database" tests/database/run.sh "$vrrpd"
     stage "hosts" tests/hosts/run.sh "$vrrpd"
     stage "packages" tests/packages/run.sh
+    stage "containers" tests/packages/containers/run.sh "$vrrpd"
+    stage "SELinux" tests/packages/selinux.sh "$vrrpd"
     stage "platforms" tests/packages/platforms.sh
 }
 

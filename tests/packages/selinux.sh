@@ -4,7 +4,8 @@
 #   SELINUX_POLICY=DIRECTORY tests/packages/selinux.sh PATH_TO_VRRPD
 #
 # docs/reference/selinux.md describes DIRECTORY. Needs root and is part of `tests/run.sh release`. A Debian root file
-# system is created once from this machine's apt sources and cached in PACKAGES_CACHE.
+# system is created once from this machine's apt sources and cached in PACKAGES_CACHE. With CHECK_TOOLS=1, the script only
+# reports a missing policy.
 set -euo pipefail
 repository=$(realpath "$(dirname "$0")/../..")
 . "$repository/packaging/tools.sh"
@@ -15,6 +16,7 @@ repository=$(realpath "$(dirname "$0")/../..")
 for part in etc/selinux/targeted var/lib/selinux/targeted openstack; do
     [ -d "$SELINUX_POLICY/$part" ] || fail "SELINUX_POLICY has no directory $part; see docs/reference/selinux.md"
 done
+[ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 policy=$(realpath "$SELINUX_POLICY")
 vrrpd=$(realpath -e "$1")
 cd "$repository"

@@ -5,7 +5,7 @@
 #
 # The argument is a glibc binary for the image with a shell, and IMAGE is the minimal image. What is not given is built,
 # the minimal image from STATIC_VRRPD if that is set. The engines come from Debian 13 and Kubernetes from conda-forge. They
-# are installed in target/downloads, not on the host.
+# are installed in target/downloads, not on the host. With CHECK_TOOLS=1, the script only reports missing tools.
 set -euo pipefail
 vrrpd=${1:+$(realpath "$1")}
 export IMAGE=${IMAGE:+$(realpath "$IMAGE")}
@@ -49,6 +49,7 @@ create_base_image() {
 [ -d "$downloads/container-nodes" ] || command -v micromamba > /dev/null || fail "missing: micromamba, to install Kubernetes"
 [ -n "$IMAGE" ] || CHECK_TOOLS=1 VRRPD=${STATIC_VRRPD:-} packaging/container/build.sh
 CHECK_TOOLS=1 VRRPD=$vrrpd packaging/container/context.sh
+[ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 
 umask 022
 work=$(mktemp -d)

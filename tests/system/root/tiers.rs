@@ -3,15 +3,17 @@
 use super::scripts::Scripts;
 
 /// The scripts that install or test something, and the programs that would take minutes.
-const REPLACED: [&str; 13] = [
+const REPLACED: [&str; 15] = [
     "cargo",
     "nextest",
     "packaging/binary.sh",
     "tests/database/run.sh",
     "tests/guest/systemd.py",
     "tests/hosts/run.sh",
+    "tests/packages/containers/run.sh",
     "tests/packages/platforms.sh",
     "tests/packages/run.sh",
+    "tests/packages/selinux.sh",
     "tests/setup/all.sh",
     "tests/setup/ci.sh",
     "tests/setup/default.sh",
@@ -56,7 +58,16 @@ fn a_failed_suite_fails_the_release_tier_and_the_others_still_run() {
     let output = scripts.run("tests/run.sh release", 1);
 
     assert_eq!(result_of("database", &output), Some("FAILED"), "{output}");
-    for stage in ["system tests", "long simulations", "systemd", "hosts", "packages", "platforms"] {
+    for stage in [
+        "system tests",
+        "long simulations",
+        "systemd",
+        "hosts",
+        "packages",
+        "containers",
+        "SELinux",
+        "platforms",
+    ] {
         assert_eq!(result_of(stage, &output), Some("passed"), "{stage}: {output}");
     }
 }
