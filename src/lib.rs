@@ -176,6 +176,9 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
     ) {
         cli::warn(warnings);
     }
+    if matches!(action, Action::ConfigTest { .. } | Action::CheckConfig { .. } | Action::Doctor(_)) {
+        cli::warn(options.default_file_refusal().as_slice());
+    }
     let status = match action {
         Action::Run => return daemon::run(options, warnings),
         Action::ConfigTest { log } => cli::config_test(options, *options_status, log.as_deref()),

@@ -29,23 +29,28 @@ enum Untrusted {
 }
 
 impl DefaultFile {
-    /// Prefers the file in `/etc`. Adds a line to `warnings` if only the other file exists and cannot be trusted.
-    pub(super) fn choose(warnings: &mut Vec<String>) -> Self {
+    /// Returns the file in `/etc`, unless only the other one exists and can be trusted.
+    pub(super) fn choose() -> Self {
+        Self::try_choose().unwrap_or_default()
+    }
+
+    /// Explains why the file in `/usr/local` is not chosen, if only that file exists.
+    pub(super) fn refusal() -> Option<String> {
+        let reason = Self::try_choose().err()?;
+        Some(format!(
+            "Ignoring {}, because {reason}. Correct the owner and mode, or select the file with -f",
+            Self::UsrLocal.path().display()
+        ))
+    }
+
+    fn try_choose() -> Result<Self, Untrusted> {
         let fallback = Self::UsrLocal.path();
         if !is_missing(Self::Etc.path()) || !fallback.is_file() {
-            return Self::Etc;
+            return Ok(Self::Etc);
         }
 
-        match check_only_root_can_write(fallback) {
-            Ok(()) => Self::UsrLocal,
-            Err(reason) => {
-                warnings.push(format!(
-                    "Ignoring {}, because {reason}. Correct the owner and mode, or select the file with -f",
-                    fallback.display()
-                ));
-                Self::Etc
-            }
-        }
+        check_only_root_can_write(fallback)?;
+        Ok(Self::UsrLocal)
     }
 
     pub(crate) fn path(self) -> &'static Path {

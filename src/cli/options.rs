@@ -76,8 +76,10 @@ impl Options {
     pub(super) fn new(name: ProgramName, flags: &Flags, warnings: &mut Vec<String>) -> Self {
         let testing = flags.config_test.is_some();
         let text = |arg: &Option<OsString>| arg.as_ref().map(|arg| arg.to_string_lossy().into_owned());
-        let names_file = flags.file.is_some() || (flags.check_config && !flags.operands.is_empty());
-        let default_file = if names_file { None } else { Some(DefaultFile::choose(warnings)) };
+        let names_file = flags.file.is_some()
+            || flags.root.is_some()
+            || (flags.check_config && !flags.operands.is_empty());
+        let default_file = if names_file { None } else { Some(DefaultFile::choose()) };
         let file = match &flags.file {
             Some(file) => PathBuf::from(file),
             None => default_file.unwrap_or_default().path().to_owned(),
@@ -125,6 +127,11 @@ impl Options {
     pub(crate) fn of_other_process(args: impl IntoIterator<Item = OsString>) -> Option<Self> {
         let flags = getopt::parse::<Flags>(args).ok()?;
         Some(Self::new(ProgramName::Keepalived, &flags, &mut Vec::new()))
+    }
+
+    /// Explains why an existing default file is not used.
+    pub(crate) fn default_file_refusal(&self) -> Option<String> {
+        if self.default_file == Some(DefaultFile::Etc) { DefaultFile::refusal() } else { None }
     }
 
     /// Keeps the file that the daemon chose at its start. An upgrade parses the command line again, and the file in

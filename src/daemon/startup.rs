@@ -109,6 +109,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
             DefaultFile::Etc.path().display()
         );
     }
+    if let Some(refusal) = options.default_file_refusal() {
+        error!("{refusal}");
+    }
     let Some(mut read_result) = read_configuration(options)? else { return Ok(()) };
     // The global settings that concern the process apply before the whole configuration is known to be
     // usable.

@@ -62,7 +62,7 @@ impl FormatFlags {
         if files.is_empty() {
             files.push(match default_file {
                 Some(file) => file.into(),
-                None => DefaultFile::choose(&mut Vec::new()).path().to_owned(),
+                None => DefaultFile::choose().path().to_owned(),
             });
         }
         if mode == Mode::Write && files.iter().any(|file| is_input(file)) {

@@ -1,7 +1,9 @@
 //! The configuration file that applies without `-f`.
 
 use std::fs;
+use std::os::unix::fs::chown;
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use crate::harness::cli::run_command;
@@ -13,6 +15,7 @@ const LIMIT: Duration = Duration::from_secs(8);
 const ETC: &str = "/etc/keepalived/keepalived.conf";
 const USR_LOCAL: &str = "/usr/local/etc/keepalived/keepalived.conf";
 const FALLBACK: &str = "Using /usr/local/etc/keepalived/keepalived.conf";
+const REFUSAL: &str = "Ignoring /usr/local/etc/keepalived/keepalived.conf";
 const FIRST_VIP: &str = "10.0.0.100/24";
 const EDITED_VIP: &str = "10.0.0.101/24";
 const WRONG_VIP: &str = "10.0.0.102/24";
@@ -99,4 +102,21 @@ fn a_file_in_usr_local_that_another_user_can_replace_is_ignored() {
         lab.wait(LIMIT, "the daemon exits", || node.exit_status().is_some());
     }
     assert_eq!(lab.host(1).count_events(FIRST_VIP), 0);
+}
+
+#[test]
+fn a_later_change_of_the_owner_is_reported_by_the_checks_and_does_not_affect_an_upgrade() {
+    let lab = Lab::new(1);
+    let node = start(&lab, "");
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(FIRST_VIP));
+    chown(in_namespace(&node, USR_LOCAL), Some(65534), None).unwrap();
+
+    run(&node, "upgrade");
+    for check in ["-t", "check", "doctor"] {
+        let arguments =
+            ["-m", "-n", "-t", &node.supervisor().to_string(), env!("CARGO_BIN_EXE_vrrpd"), check];
+        let output = Command::new("nsenter").args(arguments).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains(REFUSAL), "{check}: {output:?}");
+    }
+    assert_eq!(node.count_log(REFUSAL), 0);
 }
