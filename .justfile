@@ -109,7 +109,7 @@ deny *CHECK:
 lint-scripts:
     actionlint
     shellcheck --external-sources .ci/run tests/*.sh tests/setup/*.sh examples/failover.sh \
-        packaging/*.sh packaging/*/build.sh
+        packaging/*.sh packaging/*/*.sh
 
 # Build the Debian and RPM packages for this machine into target/packages
 [group('release')]

@@ -47,6 +47,8 @@ if [ "$libc" = gnu ] && ! links_to "$program" libssl.so; then
     echo "$0: warning: $program contains its own OpenSSL, which the system's updates do not patch" >&2
 fi
 start_build target/packages
+# The recipes run cargo in a copy of the sources, where rustup's override for this directory would not apply.
+if toolchain=$(rustup show active-toolchain 2> /dev/null); then export RUSTUP_TOOLCHAIN=${toolchain%% *}; fi
 
 # Installs the binary as $1. Archives and images have no separate package for symbols, so it keeps the function names
 # for backtraces.

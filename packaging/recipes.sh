@@ -8,7 +8,11 @@ maintainer() {
 # Prints an archive of the working tree, in the directory vrrpd-VERSION. Unlike the source archive, it needs neither Git
 # nor vendored crates, and keeps the modification times, by which cargo decides what to compile again.
 write_working_tree() {
-    tar --anchored --exclude=./{.git,target,debian} --exclude-caches-all --transform "s|^\.|vrrpd-$version|S" -cf - .
+    local members=(Cargo.toml Cargo.lock LICENSE README.md keepalived.conf.example docs examples packaging src tests) name
+    for name in .cargo vendor; do
+        [ ! -d "$name" ] || members+=("$name")
+    done
+    tar --exclude-caches-all --transform "s|^|vrrpd-$version/|S" -cf - "${members[@]}"
 }
 
 # add_debian_directory TREE: makes a copy of the sources ready for dpkg-buildpackage.
