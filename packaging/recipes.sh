@@ -38,13 +38,15 @@ bundled_crates() {
         LC_ALL=C sort -u
 }
 
-# Prints vrrpd.spec with its placeholders replaced.
+# write_spec FILE: prints a spec with its placeholders replaced.
 write_spec() {
     local spec crates
-    spec=$(< packaging/rpm/vrrpd.spec)
-    crates=$(bundled_crates)
+    spec=$(< "$1")
+    if [[ $spec == *@BUNDLED_CRATES@* ]]; then
+        crates=$(bundled_crates)
+        spec=${spec//@BUNDLED_CRATES@/"$crates"}
+    fi
     spec=${spec//@VERSION@/"$version"}
-    spec=${spec//@BUNDLED_CRATES@/"$crates"}
     spec=${spec//@MAINTAINER@/"$(maintainer)"}
     echo "${spec//@DATE@/"$(LC_ALL=C date -u -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')"}"
 }

@@ -9,7 +9,7 @@ libc=gnu
 . packaging/recipes.sh
 
 write_working_tree | gzip -1 > "$work/vrrpd-$version.tar.gz"
-write_spec > "$work/vrrpd.spec"
+write_spec packaging/rpm/vrrpd.spec > "$work/vrrpd.spec"
 VRRPD=$program CARGO_TARGET_DIR=$(target_directory) reproducible_rpmbuild -bb "$work/vrrpd.spec" \
     --target "${target%%-*}-linux" \
     --define "_topdir $work" \

@@ -14,7 +14,7 @@ require "rpmbuild (package rpm; elsewhere rpm-build)"
 start_build target/packages
 mkdir "$work/SOURCES"
 install -m 644 packaging/selinux/vrrpd.cil LICENSE "$work/SOURCES"
-sed "s/@VERSION@/$version/" packaging/selinux/vrrpd-selinux.spec > "$work/vrrpd-selinux.spec"
+write_spec packaging/selinux/vrrpd-selinux.spec > "$work/vrrpd-selinux.spec"
 reproducible_rpmbuild -ba "$work/vrrpd-selinux.spec" \
     --define "_topdir $work" \
     --define "_rpmdir $out" \

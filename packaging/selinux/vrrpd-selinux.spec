@@ -1,11 +1,11 @@
-# build.sh fills in the version.
+# packaging/recipes.sh fills in the version and the changelog.
 %global module /usr/share/selinux/packages/targeted/vrrpd.cil
 # The paths that the module labels, and those that only a confined daemon creates with keepalived's label.
 %global paths /usr/sbin/vrrpd /var/lib/vrrpd /run/vrrpd /run/keepalived* /run/vrrp.pid* /run/checkers.pid* /run/bfd.pid
 
 Name: vrrpd-selinux
 Version: @VERSION@
-Release: 1
+Release: 1%{?dist}
 Summary: SELinux policy module for vrrpd
 License: Apache-2.0
 Group: System Environment/Base
@@ -52,12 +52,14 @@ fi
 
 %postun
 [ "$1" -eq 0 ] || exit 0
-# A process keeps its domain, in which vrrpd does not work without the module.
-if ps -o label= -C vrrpd,keepalived | grep -q :keepalived_t:; then
+# A process keeps its domain, in which vrrpd does not work without the module. keepalived itself does not need it.
+for pid in $(ps -o pid= -C vrrpd,keepalived); do
+    ps -o label= -p "$pid" | grep -q :keepalived_t: || continue
+    [ "$(readlink "/proc/$pid/exe")" != /usr/sbin/keepalived ] || continue
     echo "%{name}: the module stays loaded, because a running daemon needs it. Stop the daemon, then run:" >&2
     echo "  semodule -X 200 -r vrrpd && restorecon -iR %{paths}" >&2
     exit 0
-fi
+done
 if ! semodule -s targeted -X 200 -r vrrpd; then
     echo "%{name}: cannot remove the module; fix the error above and run: semodule -X 200 -r vrrpd" >&2
     exit 1
@@ -67,3 +69,7 @@ if ! restorecon -iR %{paths}; then
     echo "%{name}: cannot relabel; run: restorecon -iR %{paths}" >&2
     exit 1
 fi
+
+%changelog
+* @DATE@ @MAINTAINER@ - @VERSION@-1
+- See /usr/share/doc/vrrpd/docs/CHANGELOG.md.

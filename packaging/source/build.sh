@@ -28,7 +28,7 @@ build_deb() {
 }
 
 build_rpm() {
-    write_spec > "$work/vrrpd.spec"
+    write_spec packaging/rpm/vrrpd.spec > "$work/vrrpd.spec"
     # The package records the expanded spec, so the temporary directory needs a name that is always the same.
     (cd "$work" && reproducible_rpmbuild -bs vrrpd.spec \
         --define "_topdir /proc/self/cwd" --define "_sourcedir /proc/self/cwd" --define "_srcrpmdir $out")
