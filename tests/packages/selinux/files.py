@@ -49,6 +49,7 @@ vrrp_track_process journal {{
 vrrp_track_file weight {{
     file /run/keepalived/weight
     init_file 0
+    weight 0
 }}
 bfd_instance peer {{
 @node1 neighbor_ip 192.0.2.2
@@ -69,6 +70,9 @@ vrrp_instance web {{{INSTANCE}
     }}
     track_file {{
         weight
+    }}
+    track_bfd {{
+        peer
     }}
     notify_master "/usr/local/bin/record confined" root
     notify "/usr/libexec/keepalived/record unconfined" root

@@ -103,6 +103,7 @@ def test_features(master, backup):
     for leave, come_back in [
         ("vrrpd maintenance on web", "vrrpd maintenance off web"),
         ("touch /etc/keepalived/unhealthy", "rm /etc/keepalived/unhealthy"),
+        ("echo 1 > /run/keepalived/weight", "echo 0 > /run/keepalived/weight"),
     ]:
         master.run(leave)
         wait_for_master(backup, master)
