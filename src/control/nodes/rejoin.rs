@@ -92,7 +92,7 @@ impl<'a> Rejoin<'a> {
             let found = obstacles(self.topology, &moved, Some(master.node), self.local);
             if let Some(obstacle) = Purpose::Preemption.blocker(&found) {
                 let remedy =
-                    "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
+                    "Correct that first, or run `vrrpd maintenance off NAME --force` to go ahead anyway";
                 return Some(Forecast::unfit_successor(
                     self.topology.cluster().label(self.local),
                     &obstacle,

@@ -310,7 +310,8 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             format!("{name} is not MASTER, and {}; `vrrpd why {name}` shows the cause", master_text(adverts))
         }
         TargetOutcome::StaysInFault(adverts) => format!(
-            "{name} is in FAULT and cannot take over; {}. `vrrpd why {name}` shows the cause",
+            "{name} is in FAULT and cannot take over; {}. `vrrpd why {name}` shows the cause. After a repair, the VIP \
+             can return without another command",
             master_text(adverts)
         ),
         TargetOutcome::RejoinedInFault(adverts) => format!(
