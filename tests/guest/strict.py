@@ -8,11 +8,10 @@ packages user-mode-linux, kmod, busybox-static, systemd, etcd-server and ipvsadm
 """
 
 import re
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import ProxyHandler, build_opener
 
 from machine import HOST, REPOSITORY, VIP, Guest, expect, main, start_etcd, wait_for
+from real_server import start_real_server
 
 # The exposure that `systemd-analyze security` gives Debian's chrony.service.
 MAX_EXPOSURE = 3.7
@@ -124,16 +123,6 @@ echo 0 > /run/private/weight
 """
 
 
-class RealServer(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(b"in service")
-
-    def log_message(self, *_):
-        pass
-
-
 def wait_for_vip(guest, is_held=True):
     wait_for(f"the VIP is {'held' if is_held else 'released'}", lambda: guest.succeeds(f"ip address | grep -F {VIP}/") == is_held)
 
@@ -176,7 +165,7 @@ def test_operations(guest):
 
 def test(work, vrrpd):
     start_etcd(work)
-    threading.Thread(target=ThreadingHTTPServer((HOST, 8080), RealServer).serve_forever, daemon=True).start()
+    start_real_server(8080)
     guest = Guest(work, 1, vrrpd)
     units = REPOSITORY / "packaging/systemd"
     guest.add_unit("vrrpd.service.d/strict.conf", (units / "strict.conf").read_text())

@@ -1,29 +1,18 @@
 #!/usr/bin/python3 -B
 """Tests vrrpd-selinux on a pair in enforcing mode. tests/packages/selinux.sh prepares the disk and runs this script."""
 
-import threading
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from files import FILES, SCRIPTS
 from machine import HOST, VIP, expect, main, start_etcd
 from node import Node
+from real_server import start_real_server
 
 MONITORS = ["nrpe_t", "zabbix_agent_t", "snmpd_t"]
 # The guest's other packages are not in rpm's database.
 INSTALL = "rpm -i --nodeps /usr/share/vrrpd-selinux-*.rpm"
 RELOAD_AND_UPGRADE = "systemctl reload vrrpd && vrrpd upgrade"
 ROUTER = "/var/lib/neutron/ha_confs/router"
-
-
-class RealServer(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(b"in service")
-
-    def log_message(self, *_):
-        pass
 
 
 def run_on(nodes, command):
@@ -157,7 +146,7 @@ def test_failed_installation(node):
 
 def test(work, _vrrpd):
     start_etcd(work)
-    threading.Thread(target=ThreadingHTTPServer((HOST, 80), RealServer).serve_forever, daemon=True).start()
+    start_real_server(80)
     master, backup = nodes = [Node(work, 1), Node(work, 2)]
     for node in nodes:
         for path, text in FILES.items():
