@@ -37,7 +37,7 @@ mount -t devtmpfs devtmpfs dev
 mount -t tmpfs -o mode=755 tmpfs run
 mkdir dev/test run/resource-agents
 busybox mount -t hostfs -o {directory} none dev/test
-for empty in etc/systemd/system lib/systemd/system lib/systemd/system-generators etc/default var/log; do
+for empty in etc/systemd/system lib/systemd/system lib/systemd/system-generators etc/default etc/selinux var/log; do
     mkdir -p $empty
     mount -t tmpfs -o mode=755 tmpfs $empty
 done
