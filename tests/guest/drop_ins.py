@@ -69,19 +69,16 @@ class Unit:
     def show(self, name):
         return self.systemctl(f"show -P {name}")
 
-    def has_vip(self):
-        return VIP in self.guest.run("ip -o address")
-
     def start(self):
         self.systemctl("start")
         expect("the unit starts", self.show("ActiveState"), "active")
-        wait_for("the node holds the VIP", self.has_vip)
+        wait_for("the node holds the VIP", self.guest.has_vip)
 
     def reset(self):
         """Stops the unit, and removes the files of a step."""
         self.systemctl("stop")
         wait_for("the daemon has exited", lambda: not self.guest.succeeds(f"pgrep {self.name}"))
-        expect("a stop removes the VIP", self.has_vip(), False)
+        expect("a stop removes the VIP", self.guest.has_vip(), False)
         self.guest.run("rm -rf /run/keepalived /run/site /var/lib/vrrpd /etc/sysconfig/keepalived")
 
 
@@ -95,7 +92,7 @@ def late_interface(guest, unit):
     expect("the first start fails", guest.succeeds(f"systemctl start {unit.name}"), False)
     expect("Restart=always retries", unit.show("ActiveState"), "activating")
     guest.run("ip link add late up multicast on type dummy && ip address add 198.51.100.1/24 dev late")
-    wait_for("the node holds the VIP", unit.has_vip)
+    wait_for("the node holds the VIP", unit.guest.has_vip)
     unit.systemctl("stop")
     guest.run("ip link delete late")
 
@@ -200,7 +197,8 @@ def oom_kill(guest, unit):
     unit.systemctl("start")
     invocation = unit.show("InvocationID")
     wait_for("systemd reports the OOM kill", lambda: guest.succeeds(f"journalctl INVOCATION_ID={invocation} | grep 'OOM killer'"))
-    expect("the master keeps running", (unit.show("ActiveState"), unit.show("InvocationID"), unit.has_vip()), ("active", invocation, True))
+    expect("the master keeps running", (unit.show("ActiveState"), unit.show("InvocationID"), unit.guest.has_vip()),
+           ("active", invocation, True))
 
 
 def sigkill(guest, unit):
@@ -210,7 +208,7 @@ def sigkill(guest, unit):
     proxy = guest.run("pgrep -x sleep")
     guest.run("pkill -STOP keepalived; kill -9 $(pgrep keepalived)")
     wait_for("the unit has failed", lambda: unit.show("ActiveState") == "failed")
-    expect("the cleanup removes the VIP", unit.has_vip(), False)
+    expect("the cleanup removes the VIP", unit.guest.has_vip(), False)
     unit.install()
     unit.start()
     expect("the proxy survives only with the RPM's unit", guest.succeeds(f"kill {proxy}"), unit.kind == "rpm")

@@ -123,7 +123,7 @@ def test_missing_configuration(guest):
 def test_restarts(guest):
     start(guest)
     guest.run("vrrpd --clean-up")
-    expect("--clean-up leaves a running daemon alone", VIP in guest.run("ip -o address"), True)
+    expect("--clean-up leaves a running daemon alone", guest.has_vip(), True)
     start(guest, "kill -ABRT $(cat /run/keepalived.pid)")
     expect("a crash causes a restart", guest.run("systemctl show -P NRestarts keepalived"), "1")
     guest.run("printf '[Service]\\nRestart=on-failure\\n' > /etc/systemd/system/keepalived.service.d/restart.conf &&"

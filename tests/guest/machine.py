@@ -22,6 +22,8 @@ VIP = "192.0.2.100"
 SHELL_PORT = 1023
 # Generous, because guests are slow on a loaded host. Only a failing test waits this long.
 TIMEOUT = 180
+# In seconds: longer than the master down interval of 3.6 s, after which a backup would have taken over.
+OBSERVATION_TIME = 6
 
 # Of the host's units, a guest gets only the targets and the journal: none of the host's services may start in it.
 # The test's directory is mounted below /dev, where systemd does not unmount it at shutdown.

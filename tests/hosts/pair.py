@@ -5,14 +5,12 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from machine import VIP, expect, host
+from machine import OBSERVATION_TIME, VIP, expect, host
 
 VIP6 = "2001:db8::100"
 VIPS = [VIP, VIP6]
 ROUTE = "198.51.100.0/24"
 PORT = 7000
-# In seconds: longer than the master down interval of 3.6 s, after which a backup would have taken over.
-OBSERVATION_TIME = 6
 # In seconds: shorter than the master down interval, so that a new election counts as an outage.
 MAX_OUTAGE = 2
 # In seconds: shorter than the lifetime of an entry in the client's neighbor cache, which the new master must update.

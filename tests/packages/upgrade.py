@@ -8,11 +8,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from disk_guest import DiskGuest
-from machine import VIP, expect, main, wait_for
+from machine import OBSERVATION_TIME, VIP, expect, main, wait_for
 
 PACKAGES_OF_UNIT = {"vrrpd.service": "./vrrpd_*.deb", "keepalived.service": "./vrrpd_*.deb ./vrrpd-keepalived_*.deb"}
-# In seconds: longer than the master down interval of 3.6 s, after which a backup would have taken over.
-OBSERVATION_TIME = 6
 PING_INTERVAL = 0.01
 
 CONFIGURATION = """

@@ -6,8 +6,7 @@ from pathlib import Path
 
 from control_plane import KUBECTL, MANIFEST, ControlPlane, in_pod, start_kubelet, start_pod
 from engine_node import MINIMAL_IMAGE, SHELL_IMAGE, replace
-from machine import REPOSITORY, expect, wait_for
-from pair import OBSERVATION_TIME
+from machine import OBSERVATION_TIME, REPOSITORY, expect, wait_for
 
 POD = (REPOSITORY / "examples/kubernetes/vrrpd.yaml").read_text()
 CONFIGURATION = (REPOSITORY / "examples/kubernetes/keepalived.conf").read_text()
