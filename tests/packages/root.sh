@@ -1,15 +1,18 @@
 # A Debian root file system in $work/root. It is created once from this machine's apt sources and cached in PACKAGES_CACHE.
 # shellcheck shell=bash disable=SC2154
-cache=${PACKAGES_CACHE:-$(realpath -m "${CARGO_TARGET_DIR:-target}")/downloads/packages}
+. tests/setup/common.sh
+
+cache=${PACKAGES_CACHE:-$downloads/packages}
 suite=bookworm
 
 # unpack_root NAME OPTION...: unpacks a fresh copy of the cached NAME.tar, which mmdebstrap creates with these options.
 unpack_root() {
-    local name=$1
+    local name=$1 mirror
     if [ ! -e "$cache/$name.tar" ]; then
+        mirror=$(debian_mirror)
         mkdir -p "$cache"
         # The namespace keeps an interrupted run from leaving /dev and /sys mounted.
-        unshare --mount mmdebstrap --quiet "${@:2}" "$suite" "$cache/$name-part.tar" /etc/apt/sources.list.d/debian.sources
+        unshare --mount mmdebstrap --quiet "${@:2}" "$suite" "$cache/$name-part.tar" "$mirror"
         mv "$cache/$name-part.tar" "$cache/$name.tar"
     fi
     rm -rf "$work/root"

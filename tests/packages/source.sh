@@ -7,7 +7,6 @@
 # with VRRPD the recipes take that binary instead. Needs root; tests/packages/run.sh calls this script.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-. tests/setup/common.sh
 . tests/packages/checks.sh
 . tests/packages/root.sh
 
