@@ -13,7 +13,8 @@ usage="usage, as root:
   tests/run.sh all           also the older releases, the vendored OpenSSL, long simulations and full matrices
   tests/run.sh release       also systemd, a database, hosts, packages, containers, SELinux and platforms
   tests/run.sh only NAME...  the system tests whose names contain NAME; also takes options of cargo nextest run
-KEEPALIVED=PATH selects the keepalived to test against. release needs version 2.4.3, and SELINUX_POLICY."
+KEEPALIVED=PATH selects the keepalived to test against. release needs version 2.4.3, and SELINUX_POLICY.
+VRRPD=PATH names a prebuilt binary for the suites that release adds."
 
 case $* in
     '' | ci | all | release | 'only '?*) ;;
@@ -201,15 +202,18 @@ all_tier() {
 }
 
 release_tier() {
-    local vrrpd=$target/release/vrrpd
+    local platform=$HOSTTYPE-unknown-linux-gnu
+    local vrrpd=${VRRPD:-$target/$platform/dist/vrrpd}
     stage "tools for the other platforms" has_cross_tools
     CHECK_TOOLS=1 stage "tools for containers" tests/packages/containers/run.sh
     CHECK_TOOLS=1 stage "policy for SELinux" tests/packages/selinux.sh "$vrrpd"
     all_tier
 
-    # If the build fails, the suites must not test an earlier binary.
-    rm -f "$vrrpd"
-    stage "release build" cargo build "${options[@]}" --release --bin vrrpd
+    if [ -z "${VRRPD:-}" ]; then
+        # If the build fails, the suites must not test an earlier binary.
+        rm -f "$vrrpd"
+        PROFILE=dist stage "build the binary of the packages" packaging/binary.sh "$platform"
+    fi
     stage "systemd" tests/guest/systemd.py "$vrrpd"
     stage "database" tests/database/run.sh "$vrrpd"
     stage "hosts" tests/hosts/run.sh "$vrrpd"
