@@ -22,7 +22,8 @@ packages=${PACKAGES:-$work/packages}
 
 # build KIND ARCH: runs a packaging script, unless the artifacts are given.
 build() {
-    [ -n "${PACKAGES:-}" ] || ARCH=$2 OUT=$packages "packaging/$1/build.sh" > /dev/null
+    # VRRPD is a binary for the host, and does not suit the other targets.
+    [ -n "${PACKAGES:-}" ] || env --unset VRRPD ARCH="$2" OUT="$packages" "packaging/$1/build.sh" > /dev/null
 }
 
 # unpack_guest ARCH: unpacks a kernel and a minimal Debian into the directory $guest, once.
