@@ -92,7 +92,7 @@ def late_interface(guest, unit):
     expect("the first start fails", guest.succeeds(f"systemctl start {unit.name}"), False)
     expect("Restart=always retries", unit.show("ActiveState"), "activating")
     guest.run("ip link add late up multicast on type dummy && ip address add 198.51.100.1/24 dev late")
-    wait_for("the node holds the VIP", unit.guest.has_vip)
+    wait_for("the node holds the VIP", guest.has_vip)
     unit.systemctl("stop")
     guest.run("ip link delete late")
 
@@ -197,7 +197,7 @@ def oom_kill(guest, unit):
     unit.systemctl("start")
     invocation = unit.show("InvocationID")
     wait_for("systemd reports the OOM kill", lambda: guest.succeeds(f"journalctl INVOCATION_ID={invocation} | grep 'OOM killer'"))
-    expect("the master keeps running", (unit.show("ActiveState"), unit.show("InvocationID"), unit.guest.has_vip()),
+    expect("the master keeps running", (unit.show("ActiveState"), unit.show("InvocationID"), guest.has_vip()),
            ("active", invocation, True))
 
 
@@ -208,7 +208,7 @@ def sigkill(guest, unit):
     proxy = guest.run("pgrep -x sleep")
     guest.run("pkill -STOP keepalived; kill -9 $(pgrep keepalived)")
     wait_for("the unit has failed", lambda: unit.show("ActiveState") == "failed")
-    expect("the cleanup removes the VIP", unit.guest.has_vip(), False)
+    expect("the cleanup removes the VIP", guest.has_vip(), False)
     unit.install()
     unit.start()
     expect("the proxy survives only with the RPM's unit", guest.succeeds(f"kill {proxy}"), unit.kind == "rpm")
