@@ -7,8 +7,7 @@
 # system is created once from this machine's apt sources and cached in PACKAGES_CACHE. With CHECK_TOOLS=1, the script only
 # reports a missing policy.
 set -euo pipefail
-repository=$(realpath "$(dirname "$0")/../..")
-. "$repository/packaging/tools.sh"
+. "$(dirname "$0")/../setup/common.sh"
 . "$repository/tests/packages/checks.sh"
 
 [ $# = 1 ] || fail "usage: SELINUX_POLICY=DIRECTORY $0 PATH_TO_VRRPD"
