@@ -592,7 +592,8 @@ impl Election {
         } else {
             Reason::HigherPriority(peer.address, peer.priority)
         };
-        self.enter_backup(now, Wait::MasterDown, why, out);
+        let wait = if self.has_successor_resigned() { Wait::Skew } else { Wait::MasterDown };
+        self.enter_backup(now, wait, why, out);
     }
 
     /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
@@ -1131,7 +1132,7 @@ impl Election {
         }
     }
 
-    /// Records the first acceptable advert of a handover. No advert is answered.
+    /// Records the first acceptable advert of a handover, and whether its sender resigns again. No advert is answered.
     fn receive_in_handover(
         &mut self,
         now: Instant,
@@ -1139,11 +1140,13 @@ impl Election {
         from: IpAddr,
         advert: &ReceivedAdvert<'_>,
     ) {
-        let WirePriority::Is(priority) = advert.priority else { return };
         if handover.successor().is_some() {
+            handover.record_later_advert(advert.priority);
+            self.phase = Phase::Leaving(handover);
             return;
         }
 
+        let WirePriority::Is(priority) = advert.priority else { return };
         let peer = Peer { address: from, priority };
         if self.switchover_role.refuses(priority) {
             self.switchover_role = SwitchoverRole::Refused(from, priority);
@@ -1164,10 +1167,10 @@ impl Election {
     }
 
     /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
-    /// announce the VIPs again.
+    /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
     fn send_last_advert(&self, now: Instant, out: &mut dyn Effects) {
         let Some(successor) = self.handover().and_then(Handover::successor) else { return };
-        if !self.settings.higher_prio_send_advert {
+        if !self.settings.higher_prio_send_advert || self.has_successor_resigned() {
             return;
         }
 
@@ -1177,6 +1180,10 @@ impl Election {
         } else if successor.peer.priority > lowest {
             self.send(now, WirePriority::Is(lowest), out);
         }
+    }
+
+    fn has_successor_resigned(&self) -> bool {
+        self.handover().is_some_and(Handover::has_successor_resigned)
     }
 
     pub fn handover(&self) -> Option<Handover> {

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::GlobalDefs;
-use vrrpd_model::units::{AdvertInterval, Instant};
+use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
 use super::state::Peer;
 
@@ -29,6 +29,8 @@ pub struct Handover {
     progress: Progress,
     /// `None` in an overlap if only another member of the sync group has received an advert.
     successor: Option<Successor>,
+    /// Whether the latest advert since the successor's first one had priority 0.
+    has_successor_resigned: bool,
     /// The end of the wait for a successor, or of the overlap.
     deadline: Instant,
 }
@@ -52,12 +54,24 @@ impl Handover {
 
     /// Begins to wait until `deadline` for a backup to react to priority 0.
     pub(super) fn offer(deadline: Instant) -> Self {
-        Self { is_offer: true, progress: Progress::Waiting, successor: None, deadline }
+        Self {
+            is_offer: true,
+            progress: Progress::Waiting,
+            successor: None,
+            has_successor_resigned: false,
+            deadline,
+        }
     }
 
     /// Begins the overlap of a master that has lost an election.
     pub(super) fn preemption(now: Instant, successor: Option<Successor>) -> Self {
-        Self { is_offer: false, progress: Progress::Advertised, successor, deadline: now + Self::MAX_OVERLAP }
+        Self {
+            is_offer: false,
+            progress: Progress::Advertised,
+            successor,
+            has_successor_resigned: false,
+            deadline: now + Self::MAX_OVERLAP,
+        }
     }
 
     /// Ends the wait for a successor. An overlap that has begun is not extended.
@@ -71,6 +85,11 @@ impl Handover {
     pub(super) fn record_successor(&mut self, now: Instant, successor: Successor) {
         self.successor = Some(successor);
         self.begin_overlap(now);
+    }
+
+    /// Records an advert that follows the successor's first one.
+    pub(super) fn record_later_advert(&mut self, priority: WirePriority) {
+        self.has_successor_resigned = priority == WirePriority::Release;
     }
 
     /// Records the successor's announcement of the last VIP during the overlap.
@@ -101,6 +120,10 @@ impl Handover {
 
     pub(super) fn successor(self) -> Option<Successor> {
         self.successor
+    }
+
+    pub(super) fn has_successor_resigned(self) -> bool {
+        self.has_successor_resigned
     }
 
     pub fn deadline(self) -> Instant {

@@ -178,6 +178,39 @@ fn a_stop_or_reload_does_not_disturb_a_switchover() {
     assert_uninterrupted(&cluster, 1);
 }
 
+/// Lowers the priority of node 0, and runs until node 1 also has the VIP.
+fn run_until_overlap(cluster: &mut Cluster) {
+    let began = cluster.lan.now();
+    cluster.set_penalty(0, 60);
+    while cluster.holders(51) != [0, 1] {
+        assert!(cluster.lan.now().since(began) < HANDOVER_TIME, "node 1 has not taken over");
+        cluster.lan.run_for(ms(1));
+    }
+}
+
+#[test]
+fn a_successor_that_stops_during_the_overlap_hands_the_vip_back_without_a_gap() {
+    for configuration in [single, grouped] {
+        for lines in [FAST, "fast_handover\n higher_prio_send_advert"] {
+            let mut cluster = Cluster::start(1, &[configuration(150, lines), configuration(100, lines)]);
+            run_until_overlap(&mut cluster);
+            cluster.stop(1);
+            cluster.settle();
+            assert_uninterrupted(&cluster, 0);
+        }
+    }
+}
+
+#[test]
+fn a_successor_that_calls_and_wins_an_election_during_the_overlap_stays_master() {
+    let mut cluster = pair(FAST, FAST);
+    run_until_overlap(&mut cluster);
+    cluster.set_penalty(1, 5);
+    cluster.settle();
+    assert_uninterrupted(&cluster, 1);
+    assert!(!cluster.record().actions().contains("Entered(Master)"), "{}", cluster.record().actions());
+}
+
 #[test]
 fn a_fallen_priority_moves_a_sync_group_after_the_skew_time() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, "")]);
