@@ -72,7 +72,7 @@ fuzz TARGET *SECONDS:
 bench *NAME='quick':
     cargo bench --locked --bench performance -- "$@"
 
-# Run what every change must pass: formatting, clippy, rustdoc and `tests/run.sh ci`
+# Run what every change must pass: formatting, script lints, clippy, rustdoc and `tests/run.sh ci`
 [group('as root')]
 ci:
     .ci/run
@@ -109,12 +109,11 @@ cross-check TARGET:
 deny *CHECK:
     cargo deny --locked check "$@"
 
-# Run actionlint on the workflows, and shellcheck on the scripts that they run
+# Run actionlint on the workflows, and shellcheck, ruff and mypy on the newer scripts
 [group('check')]
 lint-scripts:
     actionlint
-    shellcheck --external-sources .ci/run tests/*.sh tests/setup/*.sh examples/failover.sh \
-        packaging/*.sh packaging/*/*.sh docs/images/*.sh
+    tests/setup/lint-scripts.sh
 
 # Build the Debian and RPM packages for this machine into target/packages
 [group('release')]

@@ -48,7 +48,7 @@ jobs:
       - run: just ${{ matrix.recipe }}
 
   scripts:
-    name: actionlint and shellcheck
+    name: actionlint, shellcheck, ruff and mypy
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
@@ -57,7 +57,9 @@ jobs:
           persist-credentials: false
       - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
         with:
-          tool: just,shellcheck
+          tool: just
+      # The recipe would need root to install these.
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends shellcheck mypy python3-venv
       - run: GOBIN=$HOME/.cargo/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
       - run: just lint-scripts
 
