@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs a pair under Debian 13's systemd-networkd, NetworkManager, firewalld and Podman; see scenarios.py. Needs root.
+# Runs a pair under Debian 13's systemd, network managers, firewalld and Podman; see scenarios.py. Needs root.
 #
 #   [SCENARIO=REGEX] [IMAGE=OCI_ARCHIVE] tests/hosts/run.sh [PATH_TO_VRRPD]
 #
@@ -12,7 +12,8 @@ cd "$(dirname "$0")/../.."
 . tests/setup/common.sh
 
 create_root() {
-    local mirror packages=(systemd dbus network-manager firewalld nftables podman crun keepalived iproute2 procps busybox netbase)
+    local mirror packages=(systemd dbus network-manager firewalld nftables podman crun keepalived haproxy iproute2 procps
+        busybox netbase)
     mirror=$(debian_mirror)
     # The namespace keeps an interrupted run from leaving /dev and /sys mounted below target.
     unshare --mount mmdebstrap --variant=apt --include="${packages[*]}" trixie "$PWD" "$mirror"
@@ -21,6 +22,8 @@ create_root() {
 [ "$EUID" = 0 ] || fail "this test needs root"
 umask 022
 tests/setup/install-packages.sh mmdebstrap iproute2 procps python3
+# A root that an older checkout created lacks HAProxy.
+[ -e "$downloads/hosts/usr/sbin/haproxy" ] || rm -rf "$downloads/hosts"
 provide hosts create_root
 if [ -z "$vrrpd" ]; then
     cargo build --release --bin vrrpd

@@ -11,6 +11,7 @@ from functools import partial
 from machine import REPOSITORY, VIP, Failure, expect, host, main, wait_for
 from node import Node
 from pair import PORT, VIPS, Pair, configuration, responder, start_daemon
+from reboot import reboot
 from runner import run_scenarios, select_scenarios
 
 
@@ -177,7 +178,8 @@ def podman_vmac(nodes):
 
 
 SCENARIOS = [networkd_restart, networkd_reconfigure, networkd_keep_configuration, network_manager_reapply,
-             network_manager_connection_up, network_manager_reconnect, firewalld, firewalld_vmac, podman, podman_vmac]
+             network_manager_connection_up, network_manager_reconnect, firewalld, firewalld_vmac, podman, podman_vmac,
+             reboot]
 
 
 def test(work, vrrpd):
