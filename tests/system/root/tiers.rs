@@ -3,7 +3,7 @@
 use super::scripts::Scripts;
 
 /// The scripts that install or test something, and the programs that would take minutes.
-const REPLACED: [&str; 15] = [
+const REPLACED: [&str; 16] = [
     "cargo",
     "nextest",
     "packaging/binary.sh",
@@ -18,6 +18,7 @@ const REPLACED: [&str; 15] = [
     "tests/setup/ci.sh",
     "tests/setup/default.sh",
     "tests/setup/install-packages.sh",
+    "tests/setup/lint-scripts.sh",
     "tests/setup/released.sh",
 ];
 
