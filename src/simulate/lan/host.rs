@@ -13,7 +13,7 @@ use vrrpd_proto::engine::{
     AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Listen, ListenTo, OperatorReply,
     Resume, ScriptId, Unmanaged,
 };
-use vrrpd_proto::packet::ReceivedClaim;
+use vrrpd_proto::packet::NeighborMessage;
 use vrrpd_proto::takeover::fence;
 use vrrpd_proto::takeover::lease::QueryReply;
 use vrrpd_proto::takeover::services::{CallId, CallResult, Task};
@@ -21,8 +21,10 @@ use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
 use vrrpd_proto::vrrp::Routing;
 
 use super::bfd::BfdPacket;
+use super::frame::{Frame, FrameKind};
 use super::saved::SavedServices;
 use super::services::Services;
+use super::switch::Station;
 use super::{Error, HostState, Packet};
 
 /// Index of a host's first interface. On a real host, 1 is the loopback interface.
@@ -65,8 +67,8 @@ pub(super) enum Input {
     Address(LinkAddress),
     AddressGone(LinkAddress),
     RoutingGone(Box<Routing>),
-    /// Another host sent a gratuitous ARP or neighbour advertisement, which arrived on this interface.
-    Claimed(IfIndex, ReceivedClaim),
+    /// An ARP or neighbor discovery message of another host arrived on this interface.
+    Claimed(IfIndex, NeighborMessage),
     /// An advert was captured on this interface, ahead of the firewall.
     Tapped(IfIndex, Rc<Packet>),
     /// A resource agent or fence agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
@@ -214,8 +216,7 @@ impl Host {
     /// Returns when the simulated host acquired `address`, or `None` if it does not have it. The permanent addresses of
     /// a powered-on host give [`Instant::ZERO`].
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
-        let entries = self.held.range((address, FIRST_INDEX)..).take_while(|((held, _), _)| *held == address);
-        let held = entries.map(|(_, held)| held.since);
+        let held = self.held_as(address).map(|(_, held)| held.since);
         let is_own = self.state != HostState::Off && self.ports.iter().any(|port| port.has(address));
         held.min().or(is_own.then_some(Instant::ZERO))
     }
@@ -295,15 +296,57 @@ impl Host {
         ports.find(is_addressed).map(|port| port.link.index)
     }
 
-    /// Returns the interface on the network segment `segment` where this host waits for a peer to announce
-    /// the VIP `address` during a switchover.
-    pub(super) fn awaiting_interface(&self, segment: usize, address: IpAddr) -> Option<IfIndex> {
-        if self.holds_since(address).is_some() {
-            return None;
-        }
-        let vips = self.engine.as_ref()?.view().moving_vips().filter(|vip| vip.address == address);
-        let mut ports = vips.filter_map(|vip| self.port(vip.interface));
-        ports.find(|port| port.segment == segment && port.link.up).map(|port| port.link.index)
+    /// Returns the interfaces on which the daemon has added `address`.
+    fn held_as(&self, address: IpAddr) -> impl Iterator<Item = (IfIndex, &HeldAddress)> {
+        let entries =
+            self.held.range((address, FIRST_INDEX)..).take_while(move |((held, _), _)| *held == address);
+        entries.map(|((_, interface), held)| (*interface, held))
+    }
+
+    /// Returns the interfaces on which the kernel answers for `address`. It does so without a daemon too.
+    pub(super) fn answering_ports(&self, address: IpAddr) -> impl Iterator<Item = &Port> {
+        let is_kernel_running = !matches!(self.state, HostState::Off | HostState::Suspended);
+        let with_vip = self.held_as(address).filter_map(|(interface, _)| self.port(interface));
+        let with_own_address = self.ports.iter().filter(move |port| port.has(address));
+        with_vip.chain(with_own_address).filter(move |port| is_kernel_running && port.link.up)
+    }
+
+    /// Returns the interface that receives the frames for `station`.
+    pub(super) fn port_of(&self, station: Station) -> Option<&Port> {
+        self.ports.iter().find(|port| port.link.up && port.station() == Some(station))
+    }
+
+    /// Returns the kernel's reply to a frame. Because a VMAC has `accept_local`, it also replies to a gratuitous ARP.
+    pub(super) fn reply_to(&self, frame: Frame) -> Option<Frame> {
+        let port = self.answering_ports(frame.address).find(|port| port.segment == frame.source.segment)?;
+        let is_answered = match frame.kind {
+            FrameKind::Probe(_) => true,
+            FrameKind::Announcement => frame.address.is_ipv4() && port.is_vmac(),
+            FrameKind::Ready | FrameKind::Reply(_) => false,
+        };
+        let reply = Frame {
+            source: port.station()?,
+            address: frame.address,
+            kind: FrameKind::Reply(frame.source.mac),
+        };
+        is_answered.then_some(reply)
+    }
+
+    /// Returns the interface on which the daemon receives a frame. It watches only the VIPs that it holds, and those
+    /// that a switchover is moving to a peer.
+    pub(super) fn watching_interface(&self, frame: Frame) -> Option<IfIndex> {
+        let Frame { source, address, .. } = frame;
+        let held = self.held_as(address).map(|(interface, _)| interface);
+        let moving = self.engine.as_ref()?.view().moving_vips().filter(|vip| vip.address == address);
+        let mut ports =
+            held.chain(moving.map(|vip| vip.interface)).filter_map(|interface| self.port(interface));
+        let with_vip = ports.find(|port| port.segment == source.segment && port.link.up)?;
+
+        let receiver = match frame.destination() {
+            Some(destination) => self.port_of(destination)?,
+            None => with_vip,
+        };
+        Some(receiver.link.index)
     }
 
     /// Whether the socket `listen` receives a packet that arrived on `interface`.
@@ -357,11 +400,17 @@ impl Host {
         self.ports.push(port);
     }
 
-    pub(super) fn remove_interface(&mut self, own: &OwnInterface, notifications: &mut Vec<Input>) {
-        let Some(position) = self.ports.iter().position(|port| port.link.name == own.name) else { return };
-        let index = self.ports.remove(position).link.index;
-        self.held.retain(|(_, interface), _| *interface != index);
-        notifications.push(Input::LinkGone(index));
+    /// Removes a VMAC or an ipvlan, and returns the address for which it received frames.
+    pub(super) fn remove_interface(
+        &mut self,
+        own: &OwnInterface,
+        notifications: &mut Vec<Input>,
+    ) -> Option<Station> {
+        let position = self.ports.iter().position(|port| port.link.name == own.name)?;
+        let port = self.ports.remove(position);
+        self.held.retain(|(_, interface), _| *interface != port.link.index);
+        notifications.push(Input::LinkGone(port.link.index));
+        port.station()
     }
 
     /// Returns the next BFD deadline on the simulation clock, or `None` while the BFD process does not run.
@@ -373,6 +422,14 @@ impl Host {
 }
 
 impl Port {
+    pub(super) fn station(&self) -> Option<Station> {
+        Some(Station { segment: self.segment, mac: self.link.mac? })
+    }
+
+    fn is_vmac(&self) -> bool {
+        self.link.stacking.is_some_and(|over| over.kind == StackingKind::PrivateMacvlan)
+    }
+
     pub(super) fn has(&self, address: IpAddr) -> bool {
         self.addresses.iter().any(|own| own.address() == address)
     }

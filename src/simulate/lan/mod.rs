@@ -1,13 +1,17 @@
 //! A simulated LAN: the real engine of each host, a virtual clock, and a network that delays, loses and partitions.
 //!
 //! A run depends only on its configurations, its seed and the operations applied to it. It uses no sockets, processes or
-//! real clock. An [`Observer`] sees every event.
+//! real clock. An [`Observer`] sees every event, and a [`Client`] shows whether a VIP is reachable.
 
 mod bfd;
+mod client;
+mod clients;
 mod error;
+mod frame;
 mod host;
 mod host_state;
 mod network;
+mod notify_scripts;
 mod observer;
 mod packet;
 mod queue;
@@ -17,12 +21,15 @@ mod services;
 mod settle_time;
 mod simulator;
 mod store;
+mod switch;
 mod wiring;
 
+pub use client::{Client, RequestOutcome};
 pub use error::Error;
 pub use host::{Host, Interface, Machine};
 pub use host_state::HostState;
 pub use network::Network;
+pub use notify_scripts::{ScriptBehavior, ScriptEffect};
 pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;
 pub use random::Random;

@@ -1,6 +1,7 @@
 //! Reachability between simulated hosts, and packet delay, loss and duplication.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::Random;
@@ -10,6 +11,9 @@ use super::Random;
 pub struct Network {
     /// Packets lost per thousand.
     pub loss: u64,
+    /// Whether the packet after a lost one always arrives, among the packets of one host to another that concern the
+    /// same virtual router or address. Loss alone then never causes a failover.
+    pub loses_single_packets: bool,
     /// Packets duplicated per thousand.
     pub duplication: u64,
     /// Minimum transit time of a packet.
@@ -24,6 +28,18 @@ pub struct Network {
     pub firewalls: Vec<usize>,
     hosts: usize,
     cuts: BTreeSet<Cut>,
+    /// The flows whose last packet was lost, with [`Self::loses_single_packets`].
+    after_loss: BTreeSet<Flow>,
+}
+
+/// The packets from one sender to one receiver that have the same subject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Flow {
+    Adverts { from: usize, to: usize, vrid: u8 },
+    Bfd { from: usize, to: usize },
+    Neighbor { from: usize, to: usize, address: IpAddr },
+    FromClient { to: usize, vip: IpAddr },
+    ToClient { from: usize, vip: IpAddr },
 }
 
 /// A path that drops all packets from host `from` to host `to`.
@@ -39,6 +55,7 @@ impl Network {
     pub(super) fn new(hosts: usize) -> Self {
         Self {
             loss: 0,
+            loses_single_packets: false,
             duplication: 0,
             delay: Duration::from_micros(100),
             jitter: Duration::ZERO,
@@ -47,6 +64,7 @@ impl Network {
             firewalls: Vec::new(),
             hosts,
             cuts: BTreeSet::new(),
+            after_loss: BTreeSet::new(),
         }
     }
 
@@ -87,9 +105,20 @@ impl Network {
     }
 
     /// Returns random transit times for one packet: none if it is lost, two if it is duplicated.
-    pub(super) fn transit_times(&self, random: &mut Random) -> [Option<Duration>; 2] {
-        let first = (!random.chance(self.loss)).then(|| self.delay + random.up_to(self.jitter));
-        let second = first.filter(|_| random.chance(self.duplication));
-        [first, second.map(|_| self.delay + random.up_to(self.jitter))]
+    pub(super) fn transit_times(&mut self, flow: Flow, random: &mut Random) -> [Option<Duration>; 2] {
+        if self.loses(flow, random) {
+            return [None, None];
+        }
+        let first = self.delay + random.up_to(self.jitter);
+        let second = random.chance(self.duplication).then(|| self.delay + random.up_to(self.jitter));
+        [Some(first), second]
+    }
+
+    fn loses(&mut self, flow: Flow, random: &mut Random) -> bool {
+        let is_lost = !self.after_loss.remove(&flow) && random.chance(self.loss);
+        if is_lost && self.loses_single_packets {
+            self.after_loss.insert(flow);
+        }
+        is_lost
     }
 }

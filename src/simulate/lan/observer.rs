@@ -76,8 +76,8 @@ pub enum Cause<'a> {
     },
     /// A resource agent or fence agent exited.
     Service,
-    /// During a switchover, the simulated host received a peer's announcement of a VIP that is being moved.
-    Announcement,
+    /// The simulated host received an ARP or neighbor discovery message about a VIP.
+    NeighborMessage,
     /// A response from etcd arrived.
     Etcd,
     Command,

@@ -10,13 +10,27 @@ use vrrpd_proto::takeover::services::CallId;
 
 use super::Packet;
 use super::bfd::BfdPacket;
+use super::frame::Frame;
 use super::host::Input;
+use super::switch::Station;
 
 /// A future event for one simulated host.
 pub(super) enum Scheduled {
     /// An advert arrives on the given interface.
     Packet(IfIndex, Rc<Packet>),
     Session(BfdPacket),
+    /// An ARP or neighbor discovery message of another host arrives.
+    Frame(Frame),
+    /// A client's request for the MAC address of this VIP arrives.
+    ClientRequest(IpAddr),
+    /// The host's reply to that request reaches the client.
+    ClientReply(IpAddr, Station),
+    /// The host's announcement of this VIP reaches the client.
+    ClientAnnouncement(IpAddr, Station),
+    /// The client of this VIP may be due to resolve it again. The event concerns no host.
+    Resolution(IpAddr),
+    /// A notify script ends.
+    NotifyScript,
     Input(Input),
     /// A query reaches the simulated etcd. The `u32` tells successive VRRP processes of the sending host apart, and the
     /// `Instant` is the send time on that host's clock.

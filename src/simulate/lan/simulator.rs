@@ -2,6 +2,7 @@
 
 mod actions;
 mod faults;
+mod neighbors;
 mod probes;
 
 use std::collections::BTreeMap;
@@ -16,11 +17,16 @@ use vrrpd_proto::engine::{Action, Engine, Event, Listen};
 use vrrpd_proto::track::{Outcome, RunResult};
 
 use super::bfd::{BfdPacket, BfdPeers, pair_sessions, scope_of};
+use super::clients::Clients;
 use super::host::{Input, MAX_HOSTS};
+use super::network::Flow;
+use super::notify_scripts::NotifyScripts;
 use super::queue::{Queue, Scheduled};
 use super::settle_time::longest_wait;
+use super::switch::Switch;
 use super::{
-    AgentBehavior, Cause, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random, Step,
+    AgentBehavior, Cause, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random,
+    ScriptBehavior, Step,
 };
 
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
@@ -46,6 +52,9 @@ pub struct Lan<W> {
     /// How many times a fence agent has powered a host off.
     pub fence_count: u32,
     hosts: Vec<Host>,
+    switch: Switch,
+    clients: Clients,
+    notify_scripts: NotifyScripts,
     now: Instant,
     /// When a VRRP state or an address last changed, or a fault was last injected.
     changed: Instant,
@@ -97,6 +106,9 @@ impl<W: Observer> Lan<W> {
             fence_agents: AgentBehavior::default(),
             fence_count: 0,
             hosts,
+            switch: Switch::default(),
+            clients: Clients::default(),
+            notify_scripts: NotifyScripts::default(),
             now: START_TIME,
             changed: START_TIME,
             added: Vec::new(),
@@ -122,9 +134,15 @@ impl<W: Observer> Lan<W> {
         self.hosts.iter().enumerate().filter_map(holder).collect()
     }
 
+    /// Sets what the notify script `program` does on every host.
+    pub fn define_script(&mut self, program: &str, behavior: ScriptBehavior) {
+        self.notify_scripts.define(program, behavior);
+    }
+
     /// Runs the simulation until `end`.
     pub fn run_until(&mut self, end: Instant) {
         loop {
+            self.update_clients();
             let timer = self.first_timer();
             // An event that arrives at the same instant as a timer is handled first.
             match (self.queue.next_time(), timer) {
@@ -185,6 +203,12 @@ impl<W: Observer> Lan<W> {
         match event {
             Scheduled::Packet(interface, packet) => self.arrive(host, interface, &packet),
             Scheduled::Session(packet) => self.session_arrives(host, packet),
+            Scheduled::Frame(frame) => self.frame_arrives(host, frame),
+            Scheduled::ClientRequest(vip) => self.reply_to_client(host, vip),
+            Scheduled::ClientReply(vip, source) => self.clients.receive_reply(vip, source),
+            Scheduled::ClientAnnouncement(vip, source) => self.clients.receive_announcement(vip, source),
+            Scheduled::Resolution(vip) => self.resolve_if_due(vip),
+            Scheduled::NotifyScript => self.advance_notify_scripts(host),
             Scheduled::Input(input) => self.deliver(host, input),
             Scheduled::EtcdRequest(query, worker, sent) => {
                 self.handle_etcd_request(host, query, worker, sent)
@@ -261,8 +285,8 @@ impl<W: Observer> Lan<W> {
                 self.dispatch(host, Cause::AddressGone(address.address), Event::AddressGone(address));
             }
             Input::RoutingGone(gone) => self.dispatch(host, Cause::RoutingGone, Event::RoutingGone(gone)),
-            Input::Claimed(interface, claim) => {
-                self.dispatch(host, Cause::Announcement, Event::Claimed(interface, claim.into()))
+            Input::Claimed(interface, message) => {
+                self.dispatch(host, Cause::NeighborMessage, Event::Claimed(interface, message))
             }
             Input::Tapped(interface, packet) => {
                 self.dispatch(host, Cause::Tapped, Event::Tapped(interface, packet.datagram(Duration::ZERO)))
@@ -423,14 +447,14 @@ impl<W: Observer> Lan<W> {
         if is_cut || !self.is_connected(from, to) {
             return;
         }
-        self.transmit(to, || {
+        self.transmit(Flow::Bfd { from, to }, to, || {
             Scheduled::Session(BfdPacket { session: session.clone(), bytes: packet.encode() })
         });
     }
 
     /// Schedules the arrival of a packet at the host `to`. The network may lose or duplicate the packet.
-    fn transmit(&mut self, to: usize, arrival: impl Fn() -> Scheduled) {
-        for delay in self.network.transit_times(&mut self.random).into_iter().flatten() {
+    fn transmit(&mut self, flow: Flow, to: usize, arrival: impl Fn() -> Scheduled) {
+        for delay in self.network.transit_times(flow, &mut self.random).into_iter().flatten() {
             self.queue.push(self.now + delay, to, arrival());
         }
     }

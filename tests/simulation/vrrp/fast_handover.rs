@@ -11,8 +11,8 @@ use super::harness::models::{SERVICES, instance, model};
 
 const FAST: &str = "fast_handover";
 const FAST_NOPREEMPT: &str = "fast_handover\n nopreempt";
-/// The skew time at priority 100, followed by the longest overlap.
-const HANDOVER_TIME: Duration = ms(660);
+/// The skew time at priority 100, followed by an overlap that the successor's announcement shortens.
+const HANDOVER_TIME: Duration = ms(615);
 
 fn pair(master: &str, backup: &str) -> Cluster {
     Cluster::start(1, &[single(150, master), single(100, backup)])

@@ -10,6 +10,7 @@ pub(crate) mod harness;
 mod agent_faults;
 mod alerts;
 mod announce;
+mod client;
 mod commands;
 mod configurations;
 mod fast_handover;

@@ -134,7 +134,11 @@ fn dropped_adverts_that_the_instance_would_reject_do_not_count() {
     lan.network.firewalls = vec![0, 1];
     lan.reload(1, node(100, &PASSWORD.replace("one", "two"))).unwrap();
     lan.run_for(secs(60));
-    assert_eq!((holders(&lan), &lan.observer.0), (vec![0, 1], &vec![]));
+    assert_eq!(holders(&lan), [0, 1]);
+    assert!(
+        matches!(lan.observer.0[..], [Conflict::Claimed(..), Conflict::Claimed(..)]),
+        "only ARP shows it"
+    );
 }
 
 #[test]
@@ -184,6 +188,10 @@ fn fail_over_and_back(lan: &mut Lan<Raised>, way: u64, [usual, demoted]: &[Model
     let time = secs(5) + lan.random.up_to(secs(2));
     lan.run_for(time);
     assert!(holders(lan).contains(&1), "way {way}");
+    if way == 3 {
+        // The kernel of a paused daemon keeps the VIP, which a probe may rightly reveal.
+        lan.observer.0.retain(|conflict| !matches!(conflict, Conflict::Claimed(..)));
+    }
     match way {
         0 | 1 => lan.start(0),
         2 => lan.set_link(0, &eth0, true),

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
-use vrrpd_proto::packet::{Claim, ClaimKind, ReceivedClaim};
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, ServiceCommand, Task};
 use vrrpd_proto::track::{Outcome, ScriptAction};
-use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind, Transmission};
+use vrrpd_proto::vrrp::{self, InterfaceAddress, Notice, NoticeKind, Transmission};
 
 use super::Lan;
-use crate::lan::host::{FenceCall, HeldAddress, Input};
+use crate::lan::frame::FrameKind;
+use crate::lan::host::{FenceCall, HeldAddress, Input, Port};
+use crate::lan::network::Flow;
 use crate::lan::queue::Scheduled;
 use crate::lan::services::CALL;
 use crate::lan::{AgentBehavior, Host, HostState, Observer, Packet};
@@ -51,7 +52,11 @@ impl<W: Observer> Lan<W> {
             | Action::RefreshClaimFilter
             | Action::ReadClaims => {}
             Action::CreateInterface(request) => self.hosts[host].create_interface(request, notifications),
-            Action::RemoveInterface(own) => self.hosts[host].remove_interface(own, notifications),
+            Action::RemoveInterface(own) => {
+                if let Some(station) = self.hosts[host].remove_interface(own, notifications) {
+                    self.clients.invalidate_senders_to(station);
+                }
+            }
             Action::AddStatics(statics) => {
                 self.add_addresses(host, &statics.addresses, notifications);
                 self.hosts[host].add_routing(&statics.routing);
@@ -61,9 +66,8 @@ impl<W: Observer> Lan<W> {
                 self.remove_addresses(host, &statics.addresses);
             }
             Action::Script(id, script, ScriptAction::Run { .. }) => {
-                let Host { worker, failing, .. } = &self.hosts[host];
-                let passed = !failing.contains(&script.name);
-                let ended = Input::CheckEnded(*worker, *id, script.clone(), passed);
+                let passed = self.passes(host, &script.name);
+                let ended = Input::CheckEnded(self.hosts[host].worker, *id, script.clone(), passed);
                 self.queue.push(self.now + SCRIPT_DURATION, host, Scheduled::Input(ended));
             }
             Action::Script(_, _, ScriptAction::Kill(_)) | Action::SaveCheck(..) => {}
@@ -78,7 +82,7 @@ impl<W: Observer> Lan<W> {
                 };
                 self.set_lifetimes(host, *id);
             }
-            Action::AnnounceReady(vip) => self.announce(host, vip, ClaimKind::Ready),
+            Action::AnnounceReady(vip) => self.announce(host, vip, FrameKind::Ready, 1),
             Action::Vrrp(id, action) => self.perform_vrrp(host, *id, action, notifications),
         }
     }
@@ -100,16 +104,36 @@ impl<W: Observer> Lan<W> {
                     self.hosts[host].blocked.remove(&ip(vip));
                 }
             }
-            vrrp::Action::Notify(Notice { kind: NoticeKind::Entered(_), .. }) => self.changed = self.now,
-            vrrp::Action::Announce { addresses, .. } => {
+            vrrp::Action::Notify(notice) => self.notify(host, notice),
+            vrrp::Action::Announce { addresses, repeat } => {
                 for vip in addresses.iter() {
-                    self.announce(host, vip, ClaimKind::Announcement);
+                    self.announce(host, vip, FrameKind::Announcement, *repeat);
                 }
             }
-            vrrp::Action::Probe(_)
-            | vrrp::Action::Notify(_)
-            | vrrp::Action::SaveReplayState(..)
-            | vrrp::Action::Reject(_) => {}
+            vrrp::Action::Probe(probe) => self.send_probe(host, probe),
+            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => {}
+        }
+    }
+
+    /// Whether a run of the check `name` on `host` passes now.
+    pub(super) fn passes(&self, host: usize, name: &str) -> bool {
+        !self.hosts[host].failing.contains(name) && !self.notify_scripts.has_stopped(host, name)
+    }
+
+    fn notify(&mut self, host: usize, notice: &Notice) {
+        if matches!(notice.kind, NoticeKind::Entered(_)) {
+            self.changed = self.now;
+        }
+        if self.notify_scripts.queue(host, notice) {
+            self.advance_notify_scripts(host);
+        }
+    }
+
+    pub(super) fn advance_notify_scripts(&mut self, host: usize) {
+        self.changed = self.now;
+        self.clients.invalidate_all();
+        if let Some(end) = self.notify_scripts.advance(self.now, host) {
+            self.queue.push(end, host, Scheduled::NotifyScript);
         }
     }
 
@@ -121,6 +145,7 @@ impl<W: Observer> Lan<W> {
             let held = entry.insert(HeldAddress { since: self.now, prefix_len, instance: None, until: None });
             notifications.push(Input::Address(held.to_link_address(key)));
             self.added.push(key.0);
+            self.clients.invalidate(key.0);
             self.changed = self.now;
         }
     }
@@ -130,13 +155,19 @@ impl<W: Observer> Lan<W> {
             let address = address.prefix.address();
             if self.hosts[host].held.remove(&(address, *interface)).is_some() {
                 self.removed.push(address);
+                self.clients.invalidate(address);
                 self.changed = self.now;
             }
         }
     }
 
     fn send(&mut self, from: usize, sent: &Transmission) {
-        let Some(segment) = self.outgoing_segment(from, sent) else { return };
+        let Some(port) = self.outgoing_port(from, sent) else { return };
+        let segment = port.segment;
+        if let Some(source) = port.station() {
+            self.learn(source, from);
+        }
+
         let (advert, endpoints) = (sent.advert.clone(), [sent.source, sent.destination]);
         let packet =
             Packet::new(advert, &sent.authentication, sent.checksum, endpoints, sent.hop_limit, self.now);
@@ -144,38 +175,21 @@ impl<W: Observer> Lan<W> {
         for to in (0..self.hosts.len()).filter(|to| *to != from) {
             let Some(interface) = self.hosts[to].interface_for(segment, sent.destination) else { continue };
             if self.network.reaches(segment, from, to) {
-                self.transmit(to, || Scheduled::Packet(interface, packet.clone()));
+                let flow = Flow::Adverts { from, to, vrid: sent.advert.vrid.get() };
+                self.transmit(flow, to, || Scheduled::Packet(interface, packet.clone()));
             }
         }
     }
 
-    /// Delivers a gratuitous ARP or neighbour advertisement to the hosts that wait for it during a
-    /// switchover. Masters do not receive it, because simulated hosts have no neighbour caches to correct.
-    fn announce(&mut self, from: usize, sent: &Announcement, kind: ClaimKind) {
-        let port = self.hosts[from].port(sent.interface).filter(|port| port.link.up);
-        let Some(segment) = port.map(|port| port.segment).filter(|_| !self.network.drops_announcements)
-        else {
-            return;
-        };
-        let received = ReceivedClaim { claim: Claim { address: sent.address, mac: sent.mac }, kind };
-        for to in (0..self.hosts.len()).filter(|to| *to != from) {
-            let Some(interface) = self.hosts[to].awaiting_interface(segment, sent.address) else { continue };
-            if self.network.reaches(segment, from, to) {
-                self.transmit(to, || Scheduled::Input(Input::Claimed(interface, received)));
-            }
-        }
-    }
-
-    /// Returns the network segment on which an advert is sent. An advert without an interface uses the
-    /// segment of its peer.
-    fn outgoing_segment(&self, from: usize, sent: &Transmission) -> Option<usize> {
+    /// Returns the interface on which an advert is sent. An advert without an interface uses the segment of its peer.
+    fn outgoing_port(&self, from: usize, sent: &Transmission) -> Option<&Port> {
         for port in self.hosts[from].ports.iter().filter(|port| port.link.up) {
             let is_outgoing = match sent.interface {
                 Some(index) => port.link.index == index,
                 None => self.has_receiver(port.segment, from, sent.destination),
             };
             if is_outgoing {
-                return Some(port.segment);
+                return Some(port);
             }
         }
         None
@@ -373,6 +387,7 @@ impl<W: Observer> Lan<W> {
             keys.iter().filter_map(|key| Some(held.remove(key)?.to_link_address(*key))).collect();
         for address in deleted {
             self.changed = self.now;
+            self.clients.invalidate(address.address);
             self.deliver(host, Input::AddressGone(address));
         }
     }

@@ -104,6 +104,10 @@ impl<W: Observer> Lan<W> {
     pub fn crash(&mut self, host: usize) -> Done {
         let mut before = std::mem::take(self.host_mut(host)?);
         before.ports.retain(|port| port.link.stacking.is_none());
+        for port in &before.ports {
+            self.switch.flush_port(port.segment, host);
+        }
+        self.notify_scripts.power_off(host);
         before.admin_states.retain(|(_, state)| state.state == AdminState::Maintenance);
         self.hosts[host] = Host {
             model: before.model,
@@ -345,7 +349,9 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
+    /// Returns a host for an operation, which may change what any client sees.
     fn host_mut(&mut self, host: usize) -> Result<&mut Host, Error> {
+        self.clients.invalidate_all();
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 
@@ -366,13 +372,16 @@ impl<W: Observer> Lan<W> {
             return Err(Error::NoInterface(host, name.clone()));
         };
         change(&mut port.link);
-        let (parent, up) = (port.link.index, port.link.up);
+        let (parent, segment, up) = (port.link.index, port.segment, port.link.up);
         let mut changed = vec![port.link.clone()];
         for port in ports.iter_mut().filter(|port| port.link.up != up) {
             if port.link.stacking.is_some_and(|over| over.parent == Some(parent)) {
                 port.link.up = up;
                 changed.push(port.link.clone());
             }
+        }
+        if !up {
+            self.switch.flush_port(segment, host);
         }
         self.changed = self.now;
         for link in changed {

@@ -23,6 +23,7 @@ pub(crate) enum Cause {
     LinkDown,
     Address,
     AddressGone,
+    NeighborMessage,
     /// The machine woke from suspend.
     Slept,
     ScriptPassed,
@@ -62,6 +63,9 @@ pub(crate) struct Record {
     answered: Instant,
     /// Until when an advert with other VIPs justifies the probes of a master.
     may_probe_until: Instant,
+    /// Until when the timers of an ARP or neighbor discovery message may wake the node. Another master's adverts
+    /// prolong them.
+    claim_timers_until: Instant,
     /// How long the node listens after a stall. Like `stall_limit`, it dates from before the event being checked.
     listening_time: Duration,
     stall_limit: Duration,
@@ -111,6 +115,7 @@ impl Record {
             changed: Instant::ZERO,
             answered: Instant::ZERO,
             may_probe_until: Instant::ZERO,
+            claim_timers_until: Instant::ZERO,
             listening_time: Duration::ZERO,
             stall_limit: Duration::ZERO,
         }
@@ -126,6 +131,14 @@ impl Record {
         if let Cause::Received(ReceivedAdvert { has_other_vips: true, interval, .. }) = step.cause {
             let longest = interval.duration().max(step.conf.interval.duration());
             self.may_probe_until = step.now + longest * 3 + PROBE_PERIOD;
+        }
+        if step.cause == Cause::NeighborMessage {
+            rule(self.state == step.after, "a neighbor message changed the state")?;
+            self.may_probe_until = self.may_probe_until.max(step.now + PROBE_PERIOD);
+        }
+        let is_other_master = matches!(step.cause, Cause::Received(_)) && self.state == Some(State::Master);
+        if step.cause == Cause::NeighborMessage || (is_other_master && step.now < self.claim_timers_until) {
+            self.claim_timers_until = step.now + PROBE_PERIOD;
         }
         self.check_addresses(step)?;
         self.check_notices(step)?;
@@ -243,6 +256,13 @@ impl Record {
                 let kept = matches!(actions[..], [] | [ActionKind::AddRouting(_)]) || sent == 1;
                 rule(kept && !actions.contains(&ActionKind::Send(0)), "a changed master advertises once")
             }
+            Cause::NeighborMessage if was_stalled => {
+                rule(actions.is_empty(), "announced although it was stalled")
+            }
+            Cause::NeighborMessage => rule(
+                actions.iter().all(|action| matches!(action, ActionKind::Announce(_))),
+                "a neighbor message caused more than an announcement",
+            ),
             Cause::Start | Cause::Resume | Cause::Stop => Err("cannot go on as MASTER".to_owned()),
             Cause::LinkUp
             | Cause::LinkDown
@@ -297,7 +317,11 @@ impl Record {
         let only_queues = !step.conf.gap.is_zero() && step.now < self.answered + ANNOUNCE_BACKOFF;
         // A probe that was due during a pause is dropped if its reason has expired.
         let drops_probe = self.woke && self.deadline.is_some_and(|at| at < self.may_probe_until);
-        rule(only_runs || only_queues || drops_probe || !actions.is_empty(), "woke for nothing")?;
+        let follows_claim = self.deadline.is_some_and(|at| at < self.claim_timers_until);
+        rule(
+            only_runs || only_queues || drops_probe || follows_claim || !actions.is_empty(),
+            "woke for nothing",
+        )?;
         let expected = |action: &ActionKind| {
             *action == ActionKind::Send(step.priority) || matches!(action, ActionKind::Announce(_))
         };
@@ -326,6 +350,7 @@ impl Record {
             Cause::Start
             | Cause::Resume
             | Cause::Address
+            | Cause::NeighborMessage
             | Cause::LinkUp
             | Cause::Slept
             | Cause::ScriptPassed => {

@@ -434,6 +434,7 @@ impl Monitor {
             lan::Cause::Link(_) => Cause::LinkDown,
             lan::Cause::Address(_) => Cause::Address,
             lan::Cause::AddressGone(_) => Cause::AddressGone,
+            lan::Cause::NeighborMessage => Cause::NeighborMessage,
             lan::Cause::Suspend => Cause::Slept,
             lan::Cause::Check { passed: true, .. } => Cause::ScriptPassed,
             lan::Cause::Check { passed: false, .. } => Cause::ScriptFailed,
@@ -443,7 +444,6 @@ impl Monitor {
             | lan::Cause::Session { .. }
             | lan::Cause::File
             | lan::Cause::Service
-            | lan::Cause::Announcement
             | lan::Cause::Tapped
             | lan::Cause::Etcd
             | lan::Cause::Command

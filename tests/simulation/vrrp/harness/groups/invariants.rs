@@ -55,7 +55,7 @@ impl Cause {
             | lan::Cause::Session { .. }
             | lan::Cause::File
             | lan::Cause::Service
-            | lan::Cause::Announcement
+            | lan::Cause::NeighborMessage
             | lan::Cause::Tapped
             | lan::Cause::Etcd => Self::Script,
             lan::Cause::Reload | lan::Cause::Command => Self::Reload,

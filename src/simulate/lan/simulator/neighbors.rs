@@ -1,0 +1,123 @@
+//! Carries ARP and neighbor discovery between the hosts, the switch and the clients.
+
+use std::net::IpAddr;
+
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::vrrp::{AddressProbe, Announcement};
+
+use super::Lan;
+use crate::lan::clients::{RequestPath, Resolution};
+use crate::lan::frame::{Frame, FrameKind};
+use crate::lan::host::{Input, Port};
+use crate::lan::network::Flow;
+use crate::lan::queue::Scheduled;
+use crate::lan::switch::Station;
+use crate::lan::{Client, Observer};
+
+impl<W: Observer> Lan<W> {
+    /// Adds a client of `vip`. A host answers it only while the `checks` with these names pass there.
+    pub fn add_client(&mut self, vip: IpAddr, checks: Vec<String>) {
+        self.clients.add(vip, checks);
+    }
+
+    pub fn client(&self, vip: IpAddr) -> Option<&Client> {
+        self.clients.get(vip)
+    }
+
+    /// Makes the client of `vip` resolve it now, as a client without a neighbor cache entry does.
+    pub fn resolve(&mut self, vip: IpAddr) {
+        let Some(client) = self.clients.get_mut(vip) else { return };
+        client.begin_resolution(self.now);
+        for host in 0..self.hosts.len() {
+            self.transmit_once(Flow::FromClient { to: host, vip }, 1, host, Scheduled::ClientRequest(vip));
+        }
+    }
+
+    /// Records what the clients see after the changes so far. Must be called before the time advances.
+    pub(super) fn update_clients(&mut self) {
+        let path = RequestPath { switch: &self.switch, hosts: &self.hosts, scripts: &self.notify_scripts };
+        for Resolution { at, vip } in self.clients.update(self.now, &path) {
+            self.queue.push(at, 0, Scheduled::Resolution(vip));
+        }
+    }
+
+    pub(super) fn resolve_if_due(&mut self, vip: IpAddr) {
+        if self.clients.get(vip).is_some_and(|client| client.is_resolution_due(self.now)) {
+            self.resolve(vip);
+        }
+    }
+
+    /// Lets the kernel of `host` reply to a client's request for the MAC address of `vip`.
+    pub(super) fn reply_to_client(&mut self, host: usize, vip: IpAddr) {
+        let Some(source) = self.hosts[host].answering_ports(vip).find_map(Port::station) else { return };
+        self.learn(source, host);
+        self.transmit_once(Flow::ToClient { from: host, vip }, 1, host, Scheduled::ClientReply(vip, source));
+    }
+
+    pub(super) fn learn(&mut self, source: Station, host: usize) {
+        if self.switch.learn(source, host) {
+            self.clients.invalidate_senders_to(source);
+        }
+    }
+
+    /// Sends `copies` of an announcement of a VIP.
+    pub(super) fn announce(&mut self, from: usize, sent: &Announcement, kind: FrameKind, copies: u32) {
+        let Some(segment) = self.segment_if_up(from, sent.interface) else { return };
+        if self.network.drops_announcements {
+            return;
+        }
+        let source = Station { segment, mac: sent.mac };
+        self.send_frame(from, Frame { source, address: sent.address, kind }, copies);
+
+        let vip = sent.address;
+        if kind == FrameKind::Announcement && self.clients.get(vip).is_some() {
+            self.transmit_once(
+                Flow::ToClient { from, vip },
+                copies,
+                from,
+                Scheduled::ClientAnnouncement(vip, source),
+            );
+        }
+    }
+
+    pub(super) fn send_probe(&mut self, from: usize, probe: &AddressProbe) {
+        let Some(segment) = self.segment_if_up(from, probe.interface) else { return };
+        let source = Station { segment, mac: probe.mac };
+        self.send_frame(from, Frame { source, address: probe.target, kind: FrameKind::Probe(probe.mark) }, 1);
+    }
+
+    fn segment_if_up(&self, host: usize, interface: IfIndex) -> Option<usize> {
+        let port = self.hosts[host].port(interface)?;
+        port.link.up.then_some(port.segment)
+    }
+
+    fn send_frame(&mut self, from: usize, frame: Frame, copies: u32) {
+        self.learn(frame.source, from);
+        for to in 0..self.hosts.len() {
+            let is_forwarded = frame.destination().is_none_or(|station| self.switch.forwards_to(station, to));
+            if to != from && is_forwarded && self.network.reaches(frame.source.segment, from, to) {
+                let flow = Flow::Neighbor { from, to, address: frame.address };
+                self.transmit_once(flow, copies, to, Scheduled::Frame(frame));
+            }
+        }
+    }
+
+    /// Schedules the `arrival` of the first of `copies` frames that is not lost. A daemon discards the others.
+    fn transmit_once(&mut self, flow: Flow, copies: u32, host: usize, arrival: Scheduled) {
+        for _ in 0..copies {
+            if let [Some(delay), _] = self.network.transit_times(flow, &mut self.random) {
+                return self.queue.push(self.now + delay, host, arrival);
+            }
+        }
+    }
+
+    /// Passes a frame to the kernel of `host`, which may reply, and to the daemon if that watches the address.
+    pub(super) fn frame_arrives(&mut self, host: usize, frame: Frame) {
+        if let Some(reply) = self.hosts[host].reply_to(frame) {
+            self.send_frame(host, reply, 1);
+        }
+        if let Some(interface) = self.hosts[host].watching_interface(frame) {
+            self.deliver(host, Input::Claimed(interface, frame.message()));
+        }
+    }
+}
