@@ -73,3 +73,13 @@ pub struct NotifyScripts {
     /// `smtp_alert`, or its global default: send mail on state changes.
     pub smtp_alert: bool,
 }
+
+impl NotifyScripts {
+    /// Whether any script is configured.
+    pub fn has_any(&self) -> bool {
+        let Self { master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert, .. } = self;
+        [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
+            .into_iter()
+            .any(Option::is_some)
+    }
+}

@@ -692,6 +692,12 @@ impl Elections {
     ) -> Vec<Removed> {
         let removed = self.instances.configure(now, &model.instances, create);
         self.groups.configure(model, &mut self.instances);
+
+        let has_fifo = model.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
+        for (slot, settings) in Slot::enumerate(&model.instances) {
+            let has_scripts = has_fifo || settings.notify.has_any() || self.groups.has_scripts(slot);
+            self.instances[slot].election_mut().set_has_scripts(has_scripts);
+        }
         removed
     }
 

@@ -122,6 +122,11 @@ impl SyncGroups {
         self.index_of(slot).map(|group| self.groups[group].name.clone())
     }
 
+    /// Whether the instance is in a group that has notify scripts.
+    pub(super) fn has_scripts(&self, slot: Slot) -> bool {
+        self.index_of(slot).is_some_and(|group| self.groups[group].scripts.has_any())
+    }
+
     /// Returns the slots of the members of the group `name`, if there is such a group.
     pub(super) fn members_of(&self, name: &str) -> Option<&[Slot]> {
         self.groups.iter().find(|group| *group.name == *name).map(|group| group.members.as_slice())

@@ -412,7 +412,7 @@ impl Election {
 impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant) {
         self.master = None;
-        self.calls.cancel();
+        self.calls.record_takeover(last_advert);
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
@@ -1239,12 +1239,19 @@ impl Election {
         self.calls.take_due(now, self.priority())
     }
 
-    /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt.
+    /// Sets whether the instance or its sync group has a notify script, or writes to a notify FIFO.
+    pub fn set_has_scripts(&mut self, has_scripts: bool) {
+        self.calls.set_has_scripts(has_scripts);
+    }
+
+    /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt, and whose
+    /// notify scripts have had time to finish.
     pub fn may_call_election(&self, now: Instant) -> bool {
         self.settings.fast_handover
             && self.settings.preemption != Preemption::Never
             && self.is_master()
             && !self.is_silent(now)
+            && !self.calls.is_in_grace_time(now)
     }
 
     /// Makes a backup that would preempt this master do so after its skew time.

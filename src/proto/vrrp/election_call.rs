@@ -10,9 +10,16 @@ use vrrpd_model::units::{Instant, Priority};
 /// The number of adverts after the priority 0 advert. A backup that loses all of them takes over with any priority.
 pub(super) const ADVERTS_PER_CALL: usize = 3;
 
+/// How long a new master calls no election if it has notify scripts. A script that restarts a checked service would
+/// otherwise make each new master call one, and the VIPs would never stay.
+const SCRIPT_GRACE_TIME: Duration = Duration::from_secs(30);
+
 /// Limits the calls of one instance to one per advert interval.
 #[derive(Debug, Default)]
 pub(super) struct ElectionCalls {
+    /// Whether a state change runs a notify script or writes to a FIFO.
+    has_scripts: bool,
+    master_since: Option<Instant>,
     pending: Option<PendingCall>,
     last: Option<LastCall>,
 }
@@ -33,6 +40,21 @@ struct LastCall {
 }
 
 impl ElectionCalls {
+    pub(super) fn set_has_scripts(&mut self, has_scripts: bool) {
+        self.has_scripts = has_scripts;
+    }
+
+    /// Records that the instance has become MASTER or resumed its adverts, which cancels a scheduled call.
+    pub(super) fn record_takeover(&mut self, now: Instant) {
+        self.master_since = Some(now);
+        self.pending = None;
+    }
+
+    /// Whether the notify scripts of the takeover may be the reason for a fall in priority.
+    pub(super) fn is_in_grace_time(&self, now: Instant) -> bool {
+        self.has_scripts && self.master_since.is_some_and(|since| now < since + SCRIPT_GRACE_TIME)
+    }
+
     /// Schedules a call for the earliest time that the limit allows.
     pub(super) fn record_fall(&mut self, now: Instant, fallen_from: Priority) {
         let at = self.last.map_or(now, |last| last.open_until.max(now));
@@ -60,10 +82,6 @@ impl ElectionCalls {
     /// Removes a call that is due. Returns whether it is still needed at the current `priority`.
     pub(super) fn take_due(&mut self, now: Instant, priority: Priority) -> bool {
         self.pending.take_if(|call| call.at <= now).is_some_and(|call| priority < call.fallen_from)
-    }
-
-    pub(super) fn cancel(&mut self) {
-        self.pending = None;
     }
 
     #[inline]

@@ -7,7 +7,7 @@ use vrrpd_proto::engine::{MoveMethod, OperatorAction, TargetOutcome};
 use super::harness::conf::{ms, secs};
 use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
 use super::harness::handover::random;
-use super::harness::models::{SERVICES, instance, model};
+use super::harness::models::{SERVICES, address, instance, model};
 
 const FAST: &str = "fast_handover";
 const FAST_NOPREEMPT: &str = "fast_handover\n nopreempt";
@@ -26,6 +26,11 @@ fn checked(priority: u8, weight: i32, lines: &str) -> String {
 
 fn count_releases(cluster: &Cluster) -> usize {
     cluster.record().actions().split(' ').filter(|action| *action == "0").count()
+}
+
+/// Returns the number of elections that node 0 has called, each for all its instances.
+fn count_calls(cluster: &Cluster) -> usize {
+    count_releases(cluster) / cluster.lan.hosts()[0].model().instances.len()
 }
 
 #[track_caller]
@@ -255,6 +260,33 @@ fn no_election_is_called_with_nopreempt_or_for_a_reload_or_a_switchover() {
         cluster.settle();
         assert_eq!(count_releases(&cluster), 0);
         assert_uninterrupted(&cluster, 1);
+    }
+}
+
+#[test]
+fn a_new_master_with_notify_scripts_or_a_fifo_calls_no_election_for_30_seconds() {
+    let global = |line: &str| format!("global_defs {{\n {line}\n}}\n") + &single(150, FAST);
+    let cases = [
+        (single(150, "fast_handover\n notify_master /bin/true"), true),
+        (single(150, "fast_handover\n notify /bin/true"), true),
+        (grouped(150, FAST).replace("group {", "notify_master /bin/true\n group {"), true),
+        (global("notify_fifo /run/fifo"), true),
+        (global("vrrp_notify_fifo /run/fifo"), true),
+        (global("lvs_notify_fifo /run/fifo"), false),
+        (single(150, FAST), false),
+    ];
+    for (text, waits) in cases {
+        let mut cluster = Cluster::start(1, std::slice::from_ref(&text));
+        let became_master = cluster.lan.holders(address(51))[0].since;
+        cluster.lan.run_until(became_master + secs(28));
+        cluster.set_penalty(0, 10);
+        cluster.lan.run_until(became_master + secs(31));
+        assert_eq!(count_calls(&cluster), usize::from(!waits), "{text}");
+
+        cluster.lan.observer.clear();
+        cluster.set_penalty(0, 20);
+        cluster.lan.run_for(ms(1));
+        assert_eq!(count_calls(&cluster), 1, "{text}");
     }
 }
 
