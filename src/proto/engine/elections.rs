@@ -176,12 +176,16 @@ impl Elections {
 
     /// Adds the root cause to the buffered notification of the state change that an instance has just made.
     fn attach_cause(&mut self, slot: Slot, cx: &Environment<'_>) {
-        let is_entry = |action: &vrrp::Action| matches!(action, vrrp::Action::Notify(notice) if matches!(notice.kind, NoticeKind::Entered(_)));
-        let Some(index) = self.instance_actions.iter().rposition(is_entry) else { return };
+        let Some(index) = self.instance_actions.iter().rposition(|action| action.transition().is_some())
+        else {
+            return;
+        };
         let mut causes = std::mem::take(&mut self.causes);
         let cause = causes.describe(cx.now, &self.assessor(cx).circumstances(slot));
         self.causes = causes;
-        if let Some(vrrp::Action::Notify(notice)) = self.instance_actions.get_mut(index) {
+        if let vrrp::Action::Notify(notice) | vrrp::Action::RecordTransition(notice) =
+            &mut self.instance_actions[index]
+        {
             notice.cause = cause;
         }
     }
@@ -220,6 +224,7 @@ impl Elections {
     ) {
         let now = cx.now;
         let was_master = self.instances[slot].is_master();
+        let was_handing_over = self.instances[slot].election().is_handing_over();
         let was_overlapping = self.is_overlapping(slot);
         let first = cx.out.len();
         self.run_instance(slot, cx, act);
@@ -238,8 +243,11 @@ impl Elections {
             self.notify_group(slot, cx.out);
         } else if !was_overlapping && self.is_overlapping(slot) {
             for sibling in self.groups.siblings(slot) {
-                self.run_election(sibling, cx, |election, now, _| election.join_overlap(now));
+                self.run_election(sibling, cx, Election::join_overlap);
             }
+            self.notify_group(slot, cx.out);
+        } else if was_handing_over && election.script_state() == State::Master {
+            self.notify_group(slot, cx.out);
         } else if cx.out[first..].iter().any(is_lower_priority_notice) {
             for sibling in self.groups.siblings(slot) {
                 self.run_instance(sibling, cx, |instance, out| {
@@ -589,8 +597,13 @@ impl Elections {
             }
             CommandEffect::HandOver(slots) => self.run_together(&slots, cx, Election::hand_over),
             CommandEffect::Offer(slots, deadline) => {
-                for slot in slots {
-                    self.run_election(slot, cx, |election, now, out| election.offer_vips(now, deadline, out));
+                for slot in &slots {
+                    self.run_election(*slot, cx, |election, now, out| {
+                        election.offer_vips(now, deadline, out)
+                    });
+                }
+                if let Some(slot) = slots.first() {
+                    self.notify_group(*slot, cx.out);
                 }
             }
             CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
@@ -813,23 +826,21 @@ impl Elections {
         }
     }
 
-    /// Stops the instances, except for the masters with `fast_handover`. Those offer their VIPs, and
-    /// [`Self::continue_stop`] stops them.
+    /// Notifies the shutdown and stops the instances, except for the masters with `fast_handover`. Those offer their
+    /// VIPs, and [`Self::continue_stop`] stops them.
     pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
-        let mut stopping = Vec::new();
+        let now = cx.now;
+        let first = cx.out.len();
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
-            if cx.model.global.process.keep_at_stop || !self.instances[slot].election().can_offer_vips(cx.now)
-            {
-                stopping.push(slot);
-                continue;
+            if !cx.model.global.process.keep_at_stop && self.instances[slot].election().can_offer_vips(now) {
+                self.run_instance(slot, cx, |instance, out| instance.begin_stop(now, now + wait, out));
+            } else {
+                self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
             }
-            // Unlike a switchover in progress, a shutdown accepts any successor.
-            self.instances[slot].set_switchover_role(SwitchoverRole::Idle);
-            let deadline = cx.now + wait;
-            self.run_election(slot, cx, |election, now, out| election.offer_vips(now, deadline, out));
         }
-        self.stop_instances(&stopping, cx);
+        cx.out[first..].sort_by_key(shutdown_order);
+        self.groups.notify_stop(cx.out);
     }
 
     /// Stops the masters whose handover has ended, each with its sync group, and runs the remaining timers.
@@ -846,18 +857,14 @@ impl Elections {
         stopping.retain(|slot| self.instances[*slot].is_master());
         stopping.sort_unstable();
         stopping.dedup();
-        self.stop_instances(&stopping, cx);
-        self.run_timers(cx);
-    }
 
-    fn stop_instances(&mut self, slots: &[Slot], cx: &mut Environment<'_>) {
         let now = cx.now;
         let first = cx.out.len();
-        for slot in slots {
-            self.run_instance(*slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
+        for slot in stopping {
+            self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
         cx.out[first..].sort_by_key(shutdown_order);
-        self.groups.notify_stop(&self.instances, cx.out);
+        self.run_timers(cx);
     }
 }
 

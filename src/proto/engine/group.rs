@@ -225,13 +225,11 @@ impl SyncGroups {
         self.notify_all(instances, out);
     }
 
-    /// Emits the last notification of each sync group whose members have all stopped.
-    pub(super) fn notify_stop(&mut self, instances: &Instances, out: &mut Vec<Action>) {
-        for group in self.groups.iter_mut().filter(|group| !group.has_stopped) {
-            if !group.members.iter().any(|slot| instances[*slot].is_master()) {
-                group.has_stopped = true;
-                out.push(group.notification(NoticeKind::Stopped));
-            }
+    /// Emits the last notification of each sync group.
+    pub(super) fn notify_stop(&mut self, out: &mut Vec<Action>) {
+        for group in &mut self.groups {
+            group.has_stopped = true;
+            out.push(group.notification(NoticeKind::Stopped));
         }
     }
 
@@ -283,6 +281,9 @@ impl Group {
     }
 
     fn notify_change(&mut self, instances: &Instances) -> Option<Action> {
+        if self.has_stopped {
+            return None;
+        }
         let state = self.common_state(instances).filter(|state| *state != State::Init)?;
         let before = self.notified.replace(state);
         if before == Some(state) {
@@ -295,7 +296,7 @@ impl Group {
     }
 
     fn common_state(&self, instances: &Instances) -> Option<State> {
-        let mut states = self.members.iter().map(|slot| instances[*slot].election().reported_state());
+        let mut states = self.members.iter().map(|slot| instances[*slot].election().script_state());
         let first = states.next()?;
         states.all(|state| state == first).then_some(first)
     }

@@ -154,16 +154,14 @@ impl Host {
             vrrp::Action::UnblockPackets(_) => format!("{} unblocks", name()),
             vrrp::Action::AddAddresses(_) => format!("{} adds", name()),
             vrrp::Action::RemoveAddresses(_) => format!("{} removes", name()),
-            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) | vrrp::Action::Probe(_) => {
-                return None;
-            }
             vrrp::Action::AddRouting(_) => format!("{} routes", name()),
             vrrp::Action::RemoveRouting(_) => format!("{} stops to route", name()),
             vrrp::Action::Announce { .. } => format!("{} announces", name()),
-            vrrp::Action::Notify(notice) => match notice.kind {
+            vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice) => match notice.kind {
                 NoticeKind::Entered(state) => format!("{} {state}", notice.name),
                 kind => format!("{} {kind:?}", notice.name),
             },
+            _ => return None,
         })
     }
 
@@ -387,7 +385,7 @@ fn a_fast_handover_ends_early_once_the_vips_of_all_members_are_announced() {
         }
         host.run_until(3_900);
 
-        assert!(host.receive(4_000, 2, 200).is_empty());
+        assert_eq!(host.receive(4_000, 2, 200), ["V2 BACKUP", "V1 BACKUP", "G BACKUP"]);
         for number in announced {
             let claim = Claim { address: ip(&format!("10.0.{number}.100")), mac: MacAddr([6; 6]) };
             let message = ReceivedClaim { claim, kind: ClaimKind::Announcement }.into();

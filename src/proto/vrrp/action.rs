@@ -40,13 +40,36 @@ pub enum Action {
     },
     /// Ask the link whether another host has a VIP. Replies come back as claims.
     Probe(AddressProbe),
-    /// Run the notify scripts and write to the notify FIFOs.
+    /// Run the notify scripts and write to the notify FIFOs. A state change also goes into the history.
     Notify(Notice),
+    /// Like [`Self::Notify`], without an entry in the history: a master begins or abandons a `fast_handover`.
+    NotifyScripts(Notice),
+    /// Add a state change to the history. Its scripts have run at the beginning of a `fast_handover`.
+    RecordTransition(Notice),
     /// Save an instance's replay-protection state for a restarted VRRP process. The fields are the instance's
     /// name and its VRRP state.
     SaveReplayState(Arc<str>, State),
     /// Report a dropped packet to SNMP managers.
     Reject(RejectedAdvert),
+}
+
+impl Action {
+    /// Returns the event that this action passes to the notify scripts and FIFOs.
+    pub fn script_notice(&self) -> Option<&Notice> {
+        match self {
+            Self::Notify(notice) | Self::NotifyScripts(notice) => Some(notice),
+            _ => None,
+        }
+    }
+
+    /// Returns the state that an instance has entered, if this action adds it to the history.
+    pub fn transition(&self) -> Option<(State, &Notice)> {
+        let (Self::Notify(notice) | Self::RecordTransition(notice)) = self else { return None };
+        match (notice.kind, notice.subject) {
+            (NoticeKind::Entered(state), Subject::Instance(_)) => Some((state, notice)),
+            _ => None,
+        }
+    }
 }
 
 /// An advert with its addressing and authentication.

@@ -21,7 +21,8 @@ pub enum Effect<'a> {
     AnnounceSource,
     /// The election has entered this state.
     Entered(State),
-    /// The reported state may have changed without a transition, because VIPs are withheld or the instance resumes.
+    /// The state for status output or notify scripts may have changed without a transition: VIPs are withheld, the
+    /// instance resumes, or a handover begins or is abandoned.
     ReportState,
     PriorityChanged,
     /// A backup accepts another master than before, or a stalled master has found none.

@@ -444,6 +444,7 @@ impl Election {
         out.apply(self, Effect::MasterChanged);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         out.apply(self, Effect::AddVips);
+        out.apply(self, Effect::ReportState);
     }
 
     /// Restarts the advert timer for a periodic advert that is on time, and returns the next deadline. The caller sends
@@ -570,8 +571,7 @@ impl Election {
     /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
     fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         if self.settings.fast_handover {
-            self.phase = Phase::Leaving(Handover::preemption(now, Some(Successor { peer, interval })));
-            return;
+            return self.begin_handover(Handover::preemption(now, Some(Successor { peer, interval })), out);
         }
 
         if self.settings.higher_prio_send_advert {
@@ -1051,8 +1051,8 @@ impl Election {
             out.apply(self, Effect::AnnounceVips);
         } else if self.is_handing_over() {
             self.resume_advertising(now, out);
-            // The peer has run `notify_master`, and this node has no state change that would undo its effects.
-            out.apply(self, Effect::AnswerLowerPriority { is_answered: true });
+            // The scripts for MASTER run again, so `notify_master_rx_lower_pri` is not needed.
+            out.apply(self, Effect::AnswerLowerPriority { is_answered: false });
         } else if self.may_claim()
             && let Phase::Backup(backup) = &mut self.phase
         {
@@ -1127,9 +1127,14 @@ impl Election {
             handover.end_by(deadline);
         } else if self.is_master() {
             self.send(now, WirePriority::Release, out);
-            self.phase = Phase::Leaving(Handover::offer(deadline));
             info!(instance = %self.name, "keeping the VIPs until another node takes over");
+            self.begin_handover(Handover::offer(deadline), out);
         }
+    }
+
+    fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
+        self.phase = Phase::Leaving(handover);
+        out.apply(self, Effect::ReportState);
     }
 
     /// Records the first acceptable advert of a handover, and whether its sender resigns again. No advert is answered.
@@ -1158,11 +1163,11 @@ impl Election {
     }
 
     /// Begins a master's overlap, because another member of its sync group has a successor.
-    pub fn join_overlap(&mut self, now: Instant) {
+    pub fn join_overlap(&mut self, now: Instant, out: &mut dyn Effects) {
         if let Some(handover) = self.handover_mut() {
             handover.begin_overlap(now);
         } else if self.is_master() {
-            self.phase = Phase::Leaving(Handover::preemption(now, None));
+            self.begin_handover(Handover::preemption(now, None), out);
         }
     }
 
@@ -1428,8 +1433,13 @@ impl Election {
         }
     }
 
-    /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
-    /// as BACKUP.
+    /// Returns the state for notify scripts and FIFOs. A master that is handing its VIPs over appears as BACKUP, so
+    /// that its scripts run when they would without `fast_handover`, and ahead of the successor's.
+    pub fn script_state(&self) -> State {
+        if self.is_handing_over() { State::Backup } else { self.reported_state() }
+    }
+
+    /// Returns the state that status output shows: a master whose VIPs are withheld appears as BACKUP.
     pub fn reported_state(&self) -> State {
         match self.state() {
             State::Master if self.is_withheld => State::Backup,

@@ -265,13 +265,35 @@ impl Instance {
         }
     }
 
-    /// Shuts the instance down, and notifies `why`.
+    /// Shuts the instance down, and notifies `why` unless [`Self::begin_stop`] has done so.
     pub fn end(&mut self, now: Instant, why: NoticeKind, out: &mut Vec<Action>) {
+        self.end_with(now, why, out, |election, out| election.shut_down(now, out));
+    }
+
+    /// Notifies the stop of a master with `fast_handover`, which keeps its VIPs until a successor has them or `deadline`
+    /// has passed. [`Self::end`] must follow.
+    pub fn begin_stop(&mut self, now: Instant, deadline: Instant, out: &mut Vec<Action>) {
+        // Unlike a switchover in progress, a shutdown accepts any successor.
+        self.set_switchover_role(SwitchoverRole::Idle);
+        self.end_with(now, NoticeKind::Stopped, out, |election, out| election.offer_vips(now, deadline, out));
+    }
+
+    fn end_with(
+        &mut self,
+        now: Instant,
+        why: NoticeKind,
+        out: &mut Vec<Action>,
+        resign: impl FnOnce(&mut Election, &mut dyn Effects),
+    ) {
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.end(|_, _| true, cx);
         self.notifier.end_alerts(&self.election, out);
-        self.run_election(now, out, |election, out| election.shut_down(now, out));
-        out.push(notice(&self.election, why));
+
+        let must_notify = self.notifier.end();
+        self.run_election(now, out, resign);
+        if must_notify {
+            out.push(notice(&self.election, why));
+        }
     }
 
     /// Runs the timers that have expired. Calling it before the deadline does nothing.
@@ -436,7 +458,7 @@ impl Instance {
     /// Repeats the instance's current state on the notify FIFO after a reload (`fifo_write_vrrp_states_on_reload`).
     pub fn notify_kept_state(&self, out: &mut Vec<Action>) {
         if self.state() != State::Init {
-            out.push(notice(&self.election, NoticeKind::Kept(self.election.reported_state())));
+            out.push(notice(&self.election, NoticeKind::Kept(self.election.script_state())));
         }
     }
 
@@ -516,7 +538,7 @@ impl Effects for Parts<'_> {
             Effect::ReportState => self.notifier.notify_state(election, cx.out),
             Effect::PriorityChanged => {
                 if settings.notify.priority_changes {
-                    let kind = NoticeKind::PriorityChanged(election.reported_state());
+                    let kind = NoticeKind::PriorityChanged(election.script_state());
                     cx.out.push(notice(election, kind));
                 }
             }

@@ -166,6 +166,7 @@ fn describe(action: &Action) -> String {
         Action::SaveReplayState(..) => "Remember".to_owned(),
         Action::Probe(_) => "probe".to_owned(),
         Action::Reject(rejection) => format!("{:?}", rejection.reason),
+        other => format!("{other:?}"),
     }
 }
 

@@ -10,6 +10,10 @@ use super::state::{ResumeState, State};
 pub struct Notifier {
     /// The state that was last reported to the notify scripts.
     notified: Option<State>,
+    /// The state that was last added to the history. It differs from `notified` only during a `fast_handover`.
+    recorded: Option<State>,
+    /// Whether the stop or the removal of the instance has been notified. No state is notified afterwards.
+    has_ended: bool,
     /// Whether the next state is notified even if it equals `notified`: the previous VRRP process had yet to start the
     /// scripts, or a reload gives the instance a name that was last notified with another state.
     must_renotify: bool,
@@ -21,6 +25,7 @@ impl Notifier {
     /// Continues where a previous VRRP process has left off.
     pub(super) fn resume(&mut self, saved: Option<&ResumeState>) {
         self.notified = saved.map(|saved| saved.state);
+        self.recorded = self.notified;
         self.must_renotify = saved.is_some_and(|saved| saved.is_notify_pending);
     }
 
@@ -46,13 +51,30 @@ impl Notifier {
         self.must_renotify = true;
     }
 
-    /// Notifies the reported state, unless that has been done, as by a previous VRRP process.
+    /// Notifies and records the current state, unless that has been done, as by a previous VRRP process.
     pub(super) fn notify_state(&mut self, election: &Election, out: &mut Vec<Action>) {
-        let state = election.reported_state();
-        let is_repeat = self.notified.replace(state) == Some(state);
-        if std::mem::take(&mut self.must_renotify) || !is_repeat {
-            out.push(notice(election, NoticeKind::Entered(state)));
+        if self.has_ended {
+            return;
         }
+        let (for_scripts, for_history) = (election.script_state(), election.reported_state());
+        let is_forced = std::mem::take(&mut self.must_renotify);
+        let must_notify = self.notified.replace(for_scripts) != Some(for_scripts) || is_forced;
+        let must_record = self.recorded.replace(for_history) != Some(for_history) || is_forced;
+
+        if must_notify && must_record && for_scripts == for_history {
+            return out.push(notice(election, NoticeKind::Entered(for_scripts)));
+        }
+        if must_notify {
+            out.push(Action::NotifyScripts(describe(election, NoticeKind::Entered(for_scripts))));
+        }
+        if must_record {
+            out.push(Action::RecordTransition(describe(election, NoticeKind::Entered(for_history))));
+        }
+    }
+
+    /// Makes the instance notify no further state. Returns `false` if that has been done before.
+    pub(super) fn end(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_ended, true)
     }
 
     pub(super) fn notify_alert(

@@ -338,7 +338,9 @@ fn a_new_master_answers_the_end_of_an_overlap_although_it_has_just_announced() {
 #[test]
 fn in_an_overlap_only_an_announcement_of_the_virtual_mac_is_answered_by_a_probe() {
     let mut pair = Pair::settled();
-    pair.nodes[0].as_mut().unwrap().election_mut().join_overlap(pair.now);
+    let now = pair.now;
+    let master = pair.nodes[0].as_mut().unwrap();
+    master.run_election(now, &mut Vec::new(), |election, out| election.join_overlap(now, out));
     for evidence in [Evidence::Announcement, Evidence::Probe, Evidence::Release, Evidence::VirtualMacReply] {
         assert_eq!(pair.arp(0, evidence), [], "{evidence:?}");
     }

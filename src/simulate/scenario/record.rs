@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vrrpd_proto::engine::Action;
 use vrrpd_proto::notify::command_lines;
-use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
+use vrrpd_proto::vrrp::State;
 
 use super::report::{Change, NotifyCall, Span};
 use super::time::{Time, periods};
@@ -135,12 +135,13 @@ impl Observer for Record {
             self.sessions.push(SessionState { at, node: step.host, name: name.to_owned(), up });
         }
         for action in step.actions {
-            let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
-            if let (NoticeKind::Entered(state), Subject::Instance(_)) = (notice.kind, notice.subject) {
+            let Action::Vrrp(_, action) = action else { continue };
+            if let Some((state, notice)) = action.transition() {
                 let detail = notice.reason.to_string();
                 let why = if detail.is_empty() { notice.reason.code().replace('_', " ") } else { detail };
                 self.record_change(at, step.host, &notice.name, state_name(state), why);
             }
+            let Some(notice) = action.script_notice() else { continue };
             for command in command_lines(notice) {
                 if self.notify_calls.len() >= MAX_ENTRIES {
                     self.omitted += 1;

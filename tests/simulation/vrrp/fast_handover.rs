@@ -61,7 +61,7 @@ fn a_stop_is_silent_and_keeps_the_vip_until_the_successor_has_it() {
     let mut cluster = pair("fast_handover\n garp_master_refresh 1", "preempt_delay 60");
     assert_eq!(cluster.stop(0), HANDOVER_TIME);
     assert_uninterrupted(&cluster, 1);
-    assert_eq!(cluster.record().actions(), "0 remove probe VI:Stopped");
+    assert_eq!(cluster.record().actions(), "0 VI:Stopped remove probe");
 
     let mut control = pair("", "");
     control.stop(0);
@@ -70,11 +70,11 @@ fn a_stop_is_silent_and_keeps_the_vip_until_the_successor_has_it() {
 }
 
 #[test]
-fn a_sync_group_is_released_together_and_notified_afterwards() {
+fn a_sync_group_is_notified_at_once_and_released_together() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, "")]);
     cluster.stop(0);
     assert_uninterrupted(&cluster, 1);
-    assert_eq!(cluster.record().actions(), "0 0 remove probe remove probe VI:Stopped VJ:Stopped G:Stopped");
+    assert_eq!(cluster.record().actions(), "0 0 VI:Stopped VJ:Stopped G:Stopped remove probe remove probe");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn each_instance_of_a_stopping_daemon_waits_only_for_its_own_successor() {
     assert_uninterrupted(&cluster, 1);
     assert_eq!(
         cluster.record().actions(),
-        "0 0 0 remove VK:Stopped remove probe VJ:Stopped remove probe VI:Stopped"
+        "0 0 0 remove VI:Stopped VJ:Stopped VK:Stopped remove probe remove probe"
     );
 }
 
@@ -116,7 +116,7 @@ fn higher_prio_send_advert_ends_the_overlap_with_a_losing_advert() {
     let mut cluster = pair("fast_handover\n higher_prio_send_advert", "");
     cluster.stop(0);
     cluster.settle();
-    assert_eq!(cluster.record().actions(), "0 1 remove probe VI:Stopped");
+    assert_eq!(cluster.record().actions(), "0 VI:Stopped 1 remove probe");
     assert_uninterrupted(&cluster, 1);
 }
 
@@ -124,22 +124,27 @@ fn higher_prio_send_advert_ends_the_overlap_with_a_losing_advert() {
 fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
     let owner = instance("VI", 51, "eth0", 255, "fast_handover\n owner_ignore_adverts");
     for master in [single(150, FAST_NOPREEMPT), owner] {
-        for action in [SWITCHOVER, MAINTENANCE] {
+        for (action, reason) in [(SWITCHOVER, "switchover"), (MAINTENANCE, "maintenance")] {
             let mut cluster = Cluster::start(1, &[master.clone(), single(100, "nopreempt")]);
             cluster.send(0, action);
             cluster.lan.run_for(HANDOVER_TIME);
             assert!(format!("{:?}", cluster.lan.take_replies(0)).contains("HandedOver"));
             assert_uninterrupted(&cluster, 1);
-            assert_eq!(cluster.record().actions(), "0 remove VI:Entered(Backup) probe");
+            assert_eq!(
+                cluster.record().actions(),
+                format!("0 VI:Entered(Backup) remove history:{reason} probe")
+            );
         }
     }
 }
 
 #[test]
-fn a_switchover_that_no_node_takes_resumes_and_announces() {
+fn a_switchover_that_no_node_takes_resumes_and_notifies_master_again() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST_NOPREEMPT)]);
     assert!(matches!(cluster.command(MAINTENANCE), TargetOutcome::NoPeerTookOver(_, MoveMethod::Offer)));
-    assert!(cluster.record().actions().starts_with("0 0 150 announce 150 announce 150 150"));
+    let offer = "0 VI:Entered(Backup) 0 VJ:Entered(Backup) G:Entered(Backup)";
+    let resumption = "150 announce VI:Entered(Master) 150 announce VJ:Entered(Master) G:Entered(Master)";
+    assert!(cluster.record().actions().starts_with(&format!("{offer} {resumption} 150 150")));
     assert_uninterrupted(&cluster, 0);
     assert!(cluster.lan.hosts()[0].admin_states().is_empty());
 
@@ -156,7 +161,7 @@ fn a_successor_with_failing_checks_is_refused_without_a_gap() {
     assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::PeerDegraded { is_back: true, .. }));
     assert_uninterrupted(&cluster, 0);
     assert!(!cluster.record().actions().contains("remove"));
-    assert!(cluster.record().actions().contains("VI:LowerPriorityAdvert"), "a script must undo the peer's");
+    assert!(cluster.record().actions().contains("VI:Entered(Master)"), "a script must undo the peer's");
 }
 
 #[test]
@@ -181,6 +186,7 @@ fn a_stop_or_reload_does_not_disturb_a_switchover() {
     cluster.lan.reload(0, model(&single(160, FAST_NOPREEMPT))).unwrap();
     assert_eq!(cluster.stop(0), HANDOVER_TIME - ms(300));
     assert_uninterrupted(&cluster, 1);
+    assert!(cluster.record().actions().ends_with("0 VI:Entered(Backup) VI:Stopped remove probe"));
 }
 
 /// Lowers the priority of node 0, and runs until node 1 also has the VIP.
@@ -222,7 +228,10 @@ fn a_fallen_priority_moves_a_sync_group_after_the_skew_time() {
     cluster.set_penalty(0, 60);
     cluster.lan.run_for(HANDOVER_TIME);
     assert_uninterrupted(&cluster, 1);
-    assert!(cluster.record().actions().starts_with("0 90 90 90 0 90 90 90 remove"));
+    let actions = cluster.record().actions();
+    assert!(actions.starts_with("0 90 90 90 0 90 90 90"), "{actions}");
+    let scripts = "VJ:Entered(Backup) VI:Entered(Backup) G:Entered(Backup)";
+    assert!(actions.contains(&format!("90 {scripts} remove")), "{actions}");
 }
 
 #[test]

@@ -73,12 +73,12 @@ impl Backlog {
             }
             Action::Announce { addresses, repeat } => self.announce(id, addresses, repeat)?,
             Action::Probe(probe) => Work::Single(Slice::Probe(probe)),
-            Action::Notify(notice) => {
+            Action::Notify(notice) | Action::NotifyScripts(notice) => {
                 *self.notices.entry(id).or_default() += 1;
                 Work::Single(Slice::Notify(id, notice))
             }
             // These are reported to the supervisor and change nothing in the kernel.
-            Action::SaveReplayState(..) | Action::Reject(_) => return None,
+            Action::RecordTransition(_) | Action::SaveReplayState(..) | Action::Reject(_) => return None,
         };
 
         self.enqueue(Some(id), work);

@@ -292,7 +292,7 @@ impl Executor {
                     warn!(?listen, "cannot set the receive buffer to {bytes} bytes: {error}");
                 }
             }
-            Action::Vrrp(id, vrrp::Action::Notify(notice)) => {
+            Action::Vrrp(id, vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice)) => {
                 self.node_alerts.pass(id, notice, |notice| self.backlog.push_notice(id, notice));
             }
             Action::Vrrp(id, action) => {

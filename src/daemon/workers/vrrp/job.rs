@@ -237,7 +237,7 @@ pub(super) enum Slice {
     Probe(AddressProbe),
     /// Remove a VMAC or ipvlan interface whose addresses have been removed.
     RemoveInterface(Arc<OwnInterface>),
-    /// Run the notify scripts of a state change whose address changes are complete.
+    /// Run the notify scripts of an event, after the address changes that precede it.
     Notify(InstanceId, Notice),
 }
 

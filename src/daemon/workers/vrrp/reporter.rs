@@ -9,7 +9,7 @@ use vrrpd_model::config::{OmittedScript, Probe};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ScriptMonitor, ScriptState};
-use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, RejectedAdvert, ReplayState, Subject};
+use vrrpd_proto::vrrp::{self, Instance, RejectedAdvert, ReplayState};
 use vrrpd_sys::kernel;
 
 use super::driver::Driver;
@@ -63,14 +63,13 @@ impl Reporter {
             vrrp::Action::Reject(rejection) if engine.model().global.snmp.traps => {
                 self.rejections.push(rejection.clone());
             }
-            vrrp::Action::Notify(notice @ Notice { subject: Subject::Instance(_), .. }) => {
-                let NoticeKind::Entered(state) = notice.kind else { return };
-                let change =
-                    InstanceTransition::new(notice.name.clone(), kernel::now(), state, notice.reason);
-                self.changes.push((*id, InstanceTransition { cause: notice.cause.clone(), ..change }));
-                self.replay_changed.insert(*id);
-            }
             _ => {}
+        }
+
+        if let Some((state, notice)) = action.transition() {
+            let change = InstanceTransition::new(notice.name.clone(), kernel::now(), state, notice.reason);
+            self.changes.push((*id, InstanceTransition { cause: notice.cause.clone(), ..change }));
+            self.replay_changed.insert(*id);
         }
     }
 

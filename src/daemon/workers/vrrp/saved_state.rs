@@ -10,7 +10,7 @@ use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{SavedCheck, ScriptMonitor};
-use vrrpd_proto::vrrp::{self, NoticeKind, ResumeState, State};
+use vrrpd_proto::vrrp::{NoticeKind, ResumeState, State};
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::{NotifyRunner, RunningScript};
 
@@ -155,7 +155,9 @@ impl SavedState {
             self.states.record_check(*id, state);
         }
 
-        let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
+        // A master that has notified BACKUP or STOP for a `fast_handover` must not be resumed as MASTER.
+        let Action::Vrrp(id, action) = action else { return };
+        let Some(notice) = action.script_notice() else { return };
         match notice.kind {
             NoticeKind::Entered(state) => self.states.record_state(*id, state, true),
             NoticeKind::Stopped => self.states.record_state(*id, State::Init, false),

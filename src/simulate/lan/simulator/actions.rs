@@ -104,14 +104,16 @@ impl<W: Observer> Lan<W> {
                     self.hosts[host].blocked.remove(&ip(vip));
                 }
             }
-            vrrp::Action::Notify(notice) => self.notify(host, notice),
+            vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice) => self.notify(host, notice),
             vrrp::Action::Announce { addresses, repeat } => {
                 for vip in addresses.iter() {
                     self.announce(host, vip, FrameKind::Announcement, *repeat);
                 }
             }
             vrrp::Action::Probe(probe) => self.send_probe(host, probe),
-            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => {}
+            vrrp::Action::RecordTransition(_)
+            | vrrp::Action::SaveReplayState(..)
+            | vrrp::Action::Reject(_) => {}
         }
     }
 

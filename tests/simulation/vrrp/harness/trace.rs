@@ -82,6 +82,7 @@ impl ActionKind {
                 vrrp::Action::SaveReplayState(..) => Self::Remember,
                 vrrp::Action::Probe(_) => Self::Probe,
                 vrrp::Action::Reject(_) => Self::Reject,
+                other => panic!("no node has `fast_handover`, but one returned {other:?}"),
             },
         }
     }

@@ -284,5 +284,6 @@ fn describe(action: &Action, record: &Record) -> String {
         vrrp::Action::Probe(_) => format!("{who} probes"),
         vrrp::Action::Reject(_) => format!("{who} rejects"),
         vrrp::Action::Notify(notice) => format!("{} {:?}", notice.name, notice.kind),
+        other => panic!("no node has `fast_handover`, but {who} returned {other:?}"),
     }
 }

@@ -81,7 +81,10 @@ fn describe(action: &Action) -> Option<String> {
         vrrp::Action::Announce { .. } => "announce".to_owned(),
         vrrp::Action::RemoveAddresses(_) => "remove".to_owned(),
         vrrp::Action::Probe(_) => "probe".to_owned(),
-        vrrp::Action::Notify(notice) => format!("{}:{:?}", notice.name, notice.kind),
+        vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice) => {
+            format!("{}:{:?}", notice.name, notice.kind)
+        }
+        vrrp::Action::RecordTransition(notice) => format!("history:{}", notice.reason.code()),
         _ => return None,
     })
 }
