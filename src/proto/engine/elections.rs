@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
-use vrrpd_model::units::{IfIndex, Instant, WirePriority};
+use vrrpd_model::units::{IfIndex, Instant};
 
 use super::action::{Action, Listen};
 use super::assess;
@@ -129,7 +129,7 @@ impl Elections {
             }
             // After a priority 0 advert, there is no other master yet.
             let has_yielded = (before.1, after.0) == (State::Master, State::Backup)
-                && !self.instance_actions.iter().any(is_release);
+                && !self.instance_actions.iter().any(vrrp::Action::is_release);
             if has_yielded || was_handing_over {
                 let mark = if was_handing_over { ProbeMark::HandedOver } else { ProbeMark::Released };
                 let probes = claims::probes_after_yielding(
@@ -866,10 +866,6 @@ impl Elections {
         cx.out[first..].sort_by_key(shutdown_order);
         self.run_timers(cx);
     }
-}
-
-fn is_release(action: &vrrp::Action) -> bool {
-    matches!(action, vrrp::Action::Send(sent) if sent.advert.priority == WirePriority::Release)
 }
 
 fn is_lower_priority_notice(action: &Action) -> bool {

@@ -26,6 +26,7 @@ use super::operator::{Operator, TakeoverView};
 use super::own_interfaces::OwnInterfaces;
 use super::reconfiguration::vips_ahead_of;
 use super::reload::{ReloadPlan, ReloadStep};
+use super::resignations::send_repetitions_last;
 use super::resume::Resume;
 use super::tracking::Tracking;
 use super::view::{EngineView, Stage};
@@ -252,6 +253,7 @@ impl Engine {
     // Not inlined, so that the fast paths need neither its code nor its stack frame.
     #[inline(never)]
     fn dispatch(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
+        let first = out.len();
         self.expire_leases(now, out);
         match event {
             Event::Prepare(wanted) => self.prepare_interfaces(wanted, out),
@@ -332,6 +334,7 @@ impl Engine {
             Event::Stop => self.stop(now, out),
         }
         self.finish_event(now, out);
+        send_repetitions_last(&mut out[first..]);
     }
 
     /// Lets `vrrp_takeover` blocks and operator commands react to an event, and updates the cached deadline.

@@ -29,6 +29,7 @@ mod problems;
 mod reconfiguration;
 mod reload;
 mod removals;
+mod resignations;
 mod resume;
 mod schedule;
 mod snapshot;

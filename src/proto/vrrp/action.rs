@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::NotifyScripts;
 use vrrpd_model::text::Redacted;
-use vrrpd_model::units::{IfIndex, MacAddr, Priority};
+use vrrpd_model::units::{IfIndex, MacAddr, Priority, WirePriority};
 
 use super::{
     AddressProbe, Conflict, InterfaceAddress, NodeAlert, Reason, RejectedAdvert, Routing, State,
@@ -54,6 +54,11 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether this action sends an advert with priority 0.
+    pub fn is_release(&self) -> bool {
+        matches!(self, Self::Send(sent) if sent.advert.priority == WirePriority::Release)
+    }
+
     /// Returns the event that this action passes to the notify scripts and FIFOs.
     pub fn script_notice(&self) -> Option<&Notice> {
         match self {

@@ -13,7 +13,7 @@ use super::advert_watch::{AdvertWatch, Adverts};
 use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
 use super::election_call::{ADVERTS_PER_CALL, ElectionCalls};
-use super::handover::{Handover, Successor};
+use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::log_limiter::PacketMessage;
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
@@ -188,7 +188,7 @@ impl Election {
             self.send_last_advert(now, out);
             out.apply(self, Effect::RemoveVips);
         } else if self.is_master() {
-            self.send(now, WirePriority::Release, out);
+            self.send_resignation(now, out);
             out.apply(self, Effect::RemoveVips);
         }
 
@@ -490,6 +490,20 @@ impl Election {
         }
     }
 
+    /// Sends priority 0, except during `vrrp_startup_delay`.
+    fn send_resignation(&self, now: Instant, out: &mut dyn Effects) {
+        if !self.is_quiet(now) {
+            self.send_priority_zero(out);
+        }
+    }
+
+    fn send_priority_zero(&self, out: &mut dyn Effects) {
+        let count = if self.settings.fast_handover { ADVERTS_PER_RESIGNATION } else { 1 };
+        for _ in 0..count {
+            out.apply(self, Effect::SendAdvert(WirePriority::Release));
+        }
+    }
+
     fn receive_in_master(
         &mut self,
         now: Instant,
@@ -633,7 +647,7 @@ impl Election {
     /// unless a peer does.
     fn resign(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
         if self.is_master() {
-            self.send(now, WirePriority::Release, out);
+            self.send_resignation(now, out);
             out.apply(self, Effect::RemoveVips);
             self.enter_backup(now, wait, why, out);
         }
@@ -695,7 +709,7 @@ impl Election {
     /// 0 advert, if any interface can still carry it.
     fn release_under(&mut self, before: InstanceConditions, out: &mut dyn Effects) {
         let conditions = std::mem::replace(&mut self.conditions, before);
-        // A second one would restart the skew time of the backups.
+        // A later one would restart the skew time of the backups.
         if !self.is_handing_over() {
             self.send_release(conditions.release_path, out);
         }
@@ -710,7 +724,7 @@ impl Election {
             && let Some(path) = &mut self.conditions.path
         {
             path.interface = release_path.interface;
-            out.apply(self, Effect::SendAdvert(WirePriority::Release));
+            self.send_priority_zero(out);
         }
     }
 
@@ -1126,7 +1140,7 @@ impl Election {
         if let Some(handover) = self.handover_mut() {
             handover.end_by(deadline);
         } else if self.is_master() {
-            self.send(now, WirePriority::Release, out);
+            self.send_resignation(now, out);
             info!(instance = %self.name, "keeping the VIPs until another node takes over");
             self.begin_handover(Handover::offer(deadline), out);
         }
@@ -1402,7 +1416,7 @@ impl Election {
         }
 
         if !self.is_stalled(now) {
-            self.send(now, WirePriority::Release, out);
+            self.send_resignation(now, out);
         }
         out.apply(self, Effect::RemoveVips);
         self.enter_backup(now, Wait::Skew, Reason::Lease, out);

@@ -14,6 +14,9 @@ use super::state::Peer;
 /// The time after the successor's announcement in which requests that were already under way are answered.
 const DRAIN_TIME: Duration = Duration::from_millis(5);
 
+/// How many priority 0 adverts a master sends when it resigns. A backup that receives none waits for three intervals.
+pub(super) const ADVERTS_PER_RESIGNATION: usize = 3;
+
 /// The first advert of the router that takes over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Successor {

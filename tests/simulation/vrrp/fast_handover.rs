@@ -11,6 +11,7 @@ use super::harness::models::{SERVICES, address, instance, model};
 
 const FAST: &str = "fast_handover";
 const FAST_NOPREEMPT: &str = "fast_handover\n nopreempt";
+const RELEASE: OperatorAction = OperatorAction::SwitchOver { release: true };
 /// The skew time at priority 100, followed by an overlap that the successor's announcement shortens.
 const HANDOVER_TIME: Duration = ms(615);
 
@@ -25,7 +26,7 @@ fn checked(priority: u8, weight: i32, lines: &str) -> String {
 }
 
 fn count_releases(cluster: &Cluster) -> usize {
-    cluster.record().actions().split(' ').filter(|action| *action == "0").count()
+    cluster.record().releases().len()
 }
 
 /// Returns the number of elections that node 0 has called, each for all its instances.
@@ -61,7 +62,7 @@ fn a_stop_is_silent_and_keeps_the_vip_until_the_successor_has_it() {
     let mut cluster = pair("fast_handover\n garp_master_refresh 1", "preempt_delay 60");
     assert_eq!(cluster.stop(0), HANDOVER_TIME);
     assert_uninterrupted(&cluster, 1);
-    assert_eq!(cluster.record().actions(), "0 VI:Stopped remove probe");
+    assert_eq!(cluster.record().actions(), "0 0 0 VI:Stopped remove probe");
 
     let mut control = pair("", "");
     control.stop(0);
@@ -74,7 +75,10 @@ fn a_sync_group_is_notified_at_once_and_released_together() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, "")]);
     cluster.stop(0);
     assert_uninterrupted(&cluster, 1);
-    assert_eq!(cluster.record().actions(), "0 0 VI:Stopped VJ:Stopped G:Stopped remove probe remove probe");
+    assert_eq!(
+        cluster.record().actions(),
+        "0 0 0 0 0 0 VI:Stopped VJ:Stopped G:Stopped remove probe remove probe"
+    );
 }
 
 #[test]
@@ -87,8 +91,37 @@ fn each_instance_of_a_stopping_daemon_waits_only_for_its_own_successor() {
     assert_uninterrupted(&cluster, 1);
     assert_eq!(
         cluster.record().actions(),
-        "0 0 0 remove VI:Stopped VJ:Stopped VK:Stopped remove probe remove probe"
+        "0 0 0 0 0 0 0 remove VI:Stopped VJ:Stopped VK:Stopped remove probe remove probe"
     );
+}
+
+#[test]
+fn a_lost_priority_0_advert_delays_no_backup() {
+    for configuration in [single, grouped] {
+        for (action, expected_outage) in [(None, ms(0)), (Some(SWITCHOVER), ms(0)), (Some(RELEASE), ms(609))]
+        {
+            let mut cluster =
+                Cluster::start(1, &[configuration(150, FAST_NOPREEMPT), configuration(100, "")]);
+            cluster.lan.network.loss = 1_000;
+            cluster.lan.network.loses_single_packets = true;
+            match action {
+                Some(action) => cluster.send(0, action),
+                None => cluster.lan.stop(0).unwrap(),
+            }
+            cluster.lan.network.loss = 0;
+            cluster.settle();
+            assert_eq!(cluster.holders(51), [1]);
+            assert_eq!(cluster.record().longest_outage().as_millis(), expected_outage.as_millis());
+        }
+    }
+}
+
+#[test]
+fn every_instance_sends_its_first_priority_0_advert_ahead_of_the_repetitions() {
+    let mut cluster = Cluster::start(1, &[single(150, FAST) + &instance("VJ", 52, "eth0", 150, FAST)]);
+    cluster.stop(0);
+    let vrids: Vec<u8> = cluster.record().releases().iter().map(|release| release.vrid).collect();
+    assert_eq!(vrids, [51, 52, 51, 52, 51, 52]);
 }
 
 #[test]
@@ -116,7 +149,7 @@ fn higher_prio_send_advert_ends_the_overlap_with_a_losing_advert() {
     let mut cluster = pair("fast_handover\n higher_prio_send_advert", "");
     cluster.stop(0);
     cluster.settle();
-    assert_eq!(cluster.record().actions(), "0 VI:Stopped 1 remove probe");
+    assert_eq!(cluster.record().actions(), "0 0 0 VI:Stopped 1 remove probe");
     assert_uninterrupted(&cluster, 1);
 }
 
@@ -132,7 +165,7 @@ fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
             assert_uninterrupted(&cluster, 1);
             assert_eq!(
                 cluster.record().actions(),
-                format!("0 VI:Entered(Backup) remove history:{reason} probe")
+                format!("0 0 0 VI:Entered(Backup) remove history:{reason} probe")
             );
         }
     }
@@ -142,7 +175,7 @@ fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
 fn a_switchover_that_no_node_takes_resumes_and_notifies_master_again() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST_NOPREEMPT)]);
     assert!(matches!(cluster.command(MAINTENANCE), TargetOutcome::NoPeerTookOver(_, MoveMethod::Offer)));
-    let offer = "0 VI:Entered(Backup) 0 VJ:Entered(Backup) G:Entered(Backup)";
+    let offer = "0 0 0 VI:Entered(Backup) 0 0 0 VJ:Entered(Backup) G:Entered(Backup)";
     let resumption = "150 announce VI:Entered(Master) 150 announce VJ:Entered(Master) G:Entered(Master)";
     assert!(cluster.record().actions().starts_with(&format!("{offer} {resumption} 150 150")));
     assert_uninterrupted(&cluster, 0);
@@ -167,7 +200,7 @@ fn a_successor_with_failing_checks_is_refused_without_a_gap() {
 #[test]
 fn the_release_option_and_a_fault_still_release_first() {
     let mut cluster = pair(FAST_NOPREEMPT, "");
-    cluster.send(0, OperatorAction::SwitchOver { release: true });
+    cluster.send(0, RELEASE);
     assert!(cluster.holders(51).is_empty());
 
     let mut cluster = Cluster::start(1, &[checked(150, 0, FAST_NOPREEMPT), single(100, "")]);
@@ -175,7 +208,7 @@ fn the_release_option_and_a_fault_still_release_first() {
     cluster.lan.set_check(0, "check", false).unwrap();
     cluster.lan.run_for(ms(300));
     assert!(cluster.holders(51).is_empty());
-    assert_eq!(count_releases(&cluster), 1, "a second one would delay the backup");
+    assert_eq!(count_releases(&cluster), 3, "a later one would delay the backup");
 }
 
 #[test]

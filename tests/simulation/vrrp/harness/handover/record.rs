@@ -15,6 +15,13 @@ pub(crate) struct Record {
     longest_outage: Duration,
     longest_overlap: Duration,
     actions: Vec<String>,
+    releases: Vec<Release>,
+}
+
+/// A priority 0 advert of node 0.
+pub(crate) struct Release {
+    pub(crate) at: Instant,
+    pub(crate) vrid: u8,
 }
 
 /// The number of nodes that have one VIP.
@@ -43,6 +50,10 @@ impl Record {
         self.actions.join(" ")
     }
 
+    pub(crate) fn releases(&self) -> &[Release] {
+        &self.releases
+    }
+
     fn count_holders(&mut self, vip: IpAddr, step: &Step<'_>) {
         let count = step.hosts.iter().filter(|host| host.holds_since(vip).is_some()).count();
         let Some(before) = self.holders.get_mut(&vip) else {
@@ -65,8 +76,16 @@ impl Observer for Record {
         for vip in step.added.iter().chain(step.removed) {
             self.count_holders(*vip, step);
         }
-        if step.host == 0 {
-            self.actions.extend(step.actions.iter().filter_map(describe));
+        if step.host != 0 {
+            return;
+        }
+        for action in step.actions {
+            self.actions.extend(describe(action));
+            if let Action::Vrrp(_, vrrp::Action::Send(sent)) = action
+                && sent.advert.priority == WirePriority::Release
+            {
+                self.releases.push(Release { at: step.at, vrid: sent.advert.vrid.get() });
+            }
         }
     }
 }
