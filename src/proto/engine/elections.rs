@@ -33,8 +33,8 @@ use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId, InterfaceAddress,
-    NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
+    self, CallSpacing, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId,
+    InterfaceAddress, NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -58,6 +58,7 @@ pub(super) struct Elections {
     instances: Instances,
     groups: SyncGroups,
     pacing: Pacing,
+    call_spacing: CallSpacing,
     foreign_routers: ForeignRouters,
     impairments: Impairments,
     causes: Causes,
@@ -282,7 +283,7 @@ impl Elections {
         if election.is_due_to_claim(now) && !election.waits_for_lease() {
             self.handle_master_down(slot, cx);
         }
-        if self.instances[slot].election_mut().take_due_call(now) {
+        if self.instances[slot].election_mut().take_due_call(now, &mut self.call_spacing) {
             self.call_election(slot, cx);
         }
         // A master that finds that it was stalled may step down, and its group with it.

@@ -12,7 +12,7 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriorit
 use super::advert_watch::{AdvertWatch, Adverts};
 use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
-use super::election_call::{ADVERTS_PER_CALL, ElectionCalls};
+use super::election_call::{ADVERTS_PER_CALL, CallSpacing, ElectionCalls};
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::log_limiter::PacketMessage;
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
@@ -1254,8 +1254,8 @@ impl Election {
     }
 
     /// Returns whether it is time for [`Self::call_election`]. Must precede [`Self::due`].
-    pub(crate) fn take_due_call(&mut self, now: Instant) -> bool {
-        self.calls.take_due(now, self.priority())
+    pub(crate) fn take_due_call(&mut self, now: Instant, spacing: &mut CallSpacing) -> bool {
+        self.calls.take_due(now, self.priority(), spacing)
     }
 
     /// Sets whether the instance or its sync group has a notify script, or writes to a notify FIFO.

@@ -14,6 +14,25 @@ pub(super) const ADVERTS_PER_CALL: usize = 3;
 /// otherwise make each new master call one, and the VIPs would never stay.
 const SCRIPT_GRACE_TIME: Duration = Duration::from_secs(30);
 
+/// The time between the calls of two instances. The calls of hundreds at once overflow a peer's socket buffer, and a
+/// backup whose last received advert has priority 0 takes over.
+const CALL_SPACING: Duration = Duration::from_millis(2);
+
+/// Spaces the calls of all instances of a node.
+#[derive(Debug, Default)]
+pub struct CallSpacing {
+    last_turn: Option<Instant>,
+}
+
+impl CallSpacing {
+    /// Reserves the earliest time for a call.
+    fn reserve(&mut self, now: Instant) -> Instant {
+        let turn = self.last_turn.map_or(now, |last| now.max(last + CALL_SPACING));
+        self.last_turn = Some(turn);
+        turn
+    }
+}
+
 /// Limits the calls of one instance to one per advert interval.
 #[derive(Debug, Default)]
 pub(super) struct ElectionCalls {
@@ -29,6 +48,8 @@ struct PendingCall {
     at: Instant,
     /// The priority before it fell.
     fallen_from: Priority,
+    /// Whether `at` has been reserved with [`CallSpacing`].
+    is_reserved: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +79,7 @@ impl ElectionCalls {
     /// Schedules a call for the earliest time that the limit allows.
     pub(super) fn record_fall(&mut self, now: Instant, fallen_from: Priority) {
         let at = self.last.map_or(now, |last| last.open_until.max(now));
-        let pending = self.pending.get_or_insert(PendingCall { at, fallen_from });
+        let pending = self.pending.get_or_insert(PendingCall { at, fallen_from, is_reserved: false });
         pending.fallen_from = pending.fallen_from.max(fallen_from);
     }
 
@@ -79,9 +100,20 @@ impl ElectionCalls {
         self.last = Some(LastCall { open_until: now + interval, advertised });
     }
 
-    /// Removes a call that is due. Returns whether it is still needed at the current `priority`.
-    pub(super) fn take_due(&mut self, now: Instant, priority: Priority) -> bool {
-        self.pending.take_if(|call| call.at <= now).is_some_and(|call| priority < call.fallen_from)
+    /// Removes a call that is due, unless it must wait for those of other instances. Returns whether it is still needed
+    /// at the current `priority`.
+    pub(super) fn take_due(&mut self, now: Instant, priority: Priority, spacing: &mut CallSpacing) -> bool {
+        let Some(call) = self.pending.take_if(|call| call.at <= now) else { return false };
+        if priority >= call.fallen_from {
+            return false;
+        }
+
+        let at = if call.is_reserved { now } else { spacing.reserve(now) };
+        if now < at {
+            self.pending = Some(PendingCall { at, is_reserved: true, ..call });
+            return false;
+        }
+        true
     }
 
     #[inline]

@@ -48,6 +48,7 @@ pub use conflict::{Claimant, Conflict, Difference};
 pub use counters::Counters;
 pub use effect::Effect;
 pub use election::{Effects, Election, StepDown};
+pub use election_call::CallSpacing;
 pub use handover::Handover;
 pub use instance::Instance;
 pub use log_limiter::PacketMessage;

@@ -333,6 +333,22 @@ fn a_new_master_with_notify_scripts_or_a_fifo_calls_no_election_for_30_seconds()
 }
 
 #[test]
+fn the_calls_of_many_instances_are_spaced() {
+    let mut text = single(150, FAST);
+    for vrid in 100..200 {
+        text +=
+            &instance(&format!("V{vrid}"), vrid, "eth0", 150, "fast_handover\n track_file {\n penalty\n}");
+    }
+    let mut cluster = Cluster::start(1, &[text]);
+    cluster.set_penalty(0, 10);
+    cluster.lan.run_for(ms(201));
+
+    let calls = cluster.record().releases();
+    assert_eq!(calls.len(), 101);
+    assert!(calls.windows(2).all(|pair| pair[1].at.since(pair[0].at) == ms(2)));
+}
+
+#[test]
 fn a_flapping_check_calls_at_most_one_election_per_interval() {
     let mut cluster = pair(FAST, "");
     for penalty in [60, 0].repeat(100) {
