@@ -23,6 +23,11 @@ pub enum Action {
     BlockPackets(Arc<[InterfaceAddress]>),
     /// Stop dropping packets to these addresses. An address that is not blocked is not an error.
     UnblockPackets(Arc<[InterfaceAddress]>),
+    /// Drop the packets with which the kernel refuses a connection to these addresses, because nothing listens. The
+    /// client then tries again, and reaches the successor of a `fast_handover`.
+    DropRefusals(Arc<[InterfaceAddress]>),
+    /// Undo the instance's [`Self::DropRefusals`].
+    StopDroppingRefusals,
     /// Add the given addresses to their interfaces. An address that already exists is adopted.
     AddAddresses(Arc<[InterfaceAddress]>),
     /// Remove the given addresses. A missing address is not an error.

@@ -16,6 +16,8 @@ pub enum Effect<'a> {
     UpdateVips(&'a Path),
     /// Apply Accept_Mode to VIPs that a previous VRRP process has added.
     BlockVips,
+    /// Refuse no connection to the VIPs until the handover that is beginning has ended.
+    DropRefusals,
     AnnounceVips,
     /// Announce the source address of adverts.
     AnnounceSource,

@@ -1148,6 +1148,7 @@ impl Election {
 
     fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
         self.phase = Phase::Leaving(handover);
+        out.apply(self, Effect::DropRefusals);
         out.apply(self, Effect::ReportState);
     }
 

@@ -193,7 +193,12 @@ impl Instance {
         act: impl FnOnce(&mut Election, &mut dyn Effects) -> T,
     ) -> T {
         let Self { election, codec, bursts, monitor, notifier, log_limiter, .. } = self;
-        act(election, &mut Parts { now, codec, bursts, monitor, notifier, log_limiter, out })
+        let was_handing_over = election.is_handing_over();
+        let result = act(election, &mut Parts { now, codec, bursts, monitor, notifier, log_limiter, out });
+        if was_handing_over && !election.is_handing_over() {
+            out.push(Action::StopDroppingRefusals);
+        }
+        result
     }
 
     /// Starts the instance. A master resumes without interruption if `saved` holds its state from a VRRP process that
@@ -523,6 +528,7 @@ impl Effects for Parts<'_> {
                 }
             }
             Effect::BlockVips => vips.block(&vips.held().into(), cx.out),
+            Effect::DropRefusals => cx.out.push(Action::DropRefusals(vips.held().into())),
             Effect::AnnounceVips => {
                 *self.bursts = Bursts::after_first(now, &settings.announce);
                 vips.announce_again(cx.out);

@@ -61,6 +61,8 @@ impl Backlog {
             Action::Send(transmission) => return Some(transmission),
             Action::BlockPackets(addresses) => Work::Single(Slice::Block(id, addresses)),
             Action::UnblockPackets(addresses) => Work::Single(Slice::Unblock(id, addresses)),
+            Action::DropRefusals(addresses) => Work::Single(Slice::DropRefusals(id, addresses)),
+            Action::StopDroppingRefusals => Work::Single(Slice::StopDroppingRefusals(id)),
             Action::AddAddresses(addresses) => Work::addition(addresses),
             Action::RemoveAddresses(addresses) => {
                 self.cancel_addresses(Some(id), &addresses);

@@ -30,6 +30,8 @@ fn announcements(count: u32) -> Arc<[Announcement]> {
 fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
     std::iter::from_fn(|| {
         Some(match backlog.next()? {
+            Slice::DropRefusals(_, addresses) => ("drop refusals", 0..addresses.len()),
+            Slice::StopDroppingRefusals(_) => ("stop dropping refusals", 0..0),
             Slice::Block(_, addresses) => ("block", 0..addresses.len()),
             Slice::Unblock(_, addresses) => ("unblock", 0..addresses.len()),
             Slice::Probe(_) => ("probe", 0..0),

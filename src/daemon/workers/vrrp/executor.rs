@@ -143,6 +143,9 @@ impl Executor {
         self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
         self.watch_routing(model);
         self.resets.configure(kernel::now(), model);
+        if model.global.has_fast_handover {
+            self.firewall.load_module();
+        }
 
         let buffers = &model.global.netlink;
         self.addresses.set_receive_buffer(buffers.requests);
@@ -458,6 +461,8 @@ impl Executor {
                 self.backlog.suspend(id, ticket, kernel::now() + BLOCK_TIMEOUT);
             }
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
+            Slice::DropRefusals(id, addresses) => self.firewall.drop_refusals(id, addresses),
+            Slice::StopDroppingRefusals(id) => self.firewall.stop_dropping_refusals(id),
             Slice::SweepFirewall => self.firewall.sweep(),
             Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];

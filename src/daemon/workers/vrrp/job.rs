@@ -220,6 +220,9 @@ pub(super) enum Slice {
     Block(InstanceId, Arc<[InterfaceAddress]>),
     /// Remove the firewall rules that drop packets to these addresses.
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
+    /// Install firewall rules that drop the refusals of connections to these addresses. Nothing waits for them.
+    DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
+    StopDroppingRefusals(InstanceId),
     /// Remove the firewall tables that a previous vrrpd process left and that are no longer used.
     SweepFirewall,
     /// Add the listed IP addresses whose indexes are in the range to their interfaces.

@@ -111,7 +111,9 @@ impl<W: Observer> Lan<W> {
                 }
             }
             vrrp::Action::Probe(probe) => self.send_probe(host, probe),
-            vrrp::Action::RecordTransition(_)
+            vrrp::Action::DropRefusals(_)
+            | vrrp::Action::StopDroppingRefusals
+            | vrrp::Action::RecordTransition(_)
             | vrrp::Action::SaveReplayState(..)
             | vrrp::Action::Reject(_) => {}
         }

@@ -14,6 +14,8 @@ pub(super) enum Part {
     Vmacs,
     /// Drops incoming TCP packets to VIPs that are leaving.
     Leaving,
+    /// Drops the refusals of connections to VIPs that are being handed over.
+    Refusals,
 }
 
 /// An element of one of the nftables sets that the firewall rules match against.
@@ -35,6 +37,8 @@ pub(super) enum Entry {
     ParentsAddress(Ipv6Addr, IfName),
     /// A virtual IP whose TCP connections are being reset.
     Leaving(IpAddr),
+    /// A virtual IP for which the kernel must not refuse connections.
+    HandedOver(IpAddr),
 }
 
 impl From<&InterfaceAddress> for Entry {
@@ -53,7 +57,7 @@ impl Entry {
     pub(super) fn family(&self) -> Family {
         match self {
             Self::V4(_) => Family::V4,
-            Self::Leaving(address) => Family::of(*address),
+            Self::Leaving(address) | Self::HandedOver(address) => Family::of(*address),
             Self::Reports(family, ..) => *family,
             Self::V6(_) | Self::LinkLocal(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => {
                 Family::V6
@@ -66,6 +70,7 @@ impl Entry {
             Self::V4(_) | Self::V6(_) | Self::LinkLocal(..) => Part::Addresses,
             Self::Reports(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => Part::Vmacs,
             Self::Leaving(_) => Part::Leaving,
+            Self::HandedOver(_) => Part::Refusals,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! nftables rules that drop packets to virtual IPs when the MASTER must not accept them (`no_accept`,
-//! `strict_mode`, `reset_connections`), and that keep the kernel's own packets from leaving through a VMAC.
+//! `strict_mode`, `reset_connections`) or refuse them (`fast_handover`), and that keep the kernel's own packets
+//! from leaving through a VMAC.
 //!
 //! There is one table per address family, maintained by a dedicated thread. A leftover table is replaced in
 //! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
@@ -7,6 +8,7 @@
 mod entry;
 mod leaving;
 mod matchers;
+mod refusals;
 mod ruleset;
 mod tables;
 mod thread;
@@ -84,6 +86,20 @@ impl Firewall {
 
     pub fn stop_dropping_tcp(&mut self) {
         self.enqueue(Change::StopDroppingTcp);
+    }
+
+    /// Drops the TCP resets and ICMP errors with which the kernel refuses connections to the addresses of instance `id`.
+    pub fn drop_refusals(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) {
+        self.enqueue(Change::DropRefusals(id, addresses));
+    }
+
+    pub fn stop_dropping_refusals(&mut self, id: InstanceId) {
+        self.enqueue(Change::StopDroppingRefusals(id));
+    }
+
+    /// Makes the kernel load nftables, which takes 0.1 s, so that later rules are installed without that delay.
+    pub fn load_module(&mut self) {
+        self.enqueue(Change::LoadModule);
     }
 
     /// Keeps the kernel's own packets from leaving through a VMAC. `link_local` is the parent's address, if

@@ -11,7 +11,7 @@ use vrrpd_model::units::Family;
 
 use super::entry::{Entry, Part};
 use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
-use super::{leaving, vmac};
+use super::{leaving, refusals, vmac};
 use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Member, Message, Meta, Table, Verdict};
 
 /// Set names: virtual IPs, link-local virtual IPs, and the ICMPv6 types of neighbour discovery.
@@ -53,6 +53,9 @@ pub(super) fn replace<'a>(
     if parts.contains(&Part::Leaving) {
         messages.extend(leaving::rules(table, settings));
     }
+    if parts.contains(&Part::Refusals) {
+        messages.extend(refusals::rules(table, settings));
+    }
     messages.extend(add(table, entries.filter(|entry| parts.contains(&entry.part()))));
     messages
 }
@@ -77,8 +80,8 @@ fn member(entry: &Entry) -> (&'static str, Member) {
     match entry {
         Entry::V4(address) => (ADDRESSES, address.octets().to_vec().into()),
         Entry::V6(address) => (ADDRESSES, address.octets().to_vec().into()),
-        Entry::Leaving(IpAddr::V4(address)) => (leaving::ADDRESSES, address.octets().to_vec().into()),
-        Entry::Leaving(IpAddr::V6(address)) => (leaving::ADDRESSES, address.octets().to_vec().into()),
+        Entry::Leaving(address) => (leaving::ADDRESSES, octets(*address).into()),
+        Entry::HandedOver(address) => (refusals::ADDRESSES, octets(*address).into()),
         Entry::LinkLocal(address, interface) => {
             (LINK_LOCAL, [&address.octets()[..], &interface.get().to_ne_bytes()].concat().into())
         }
@@ -90,6 +93,13 @@ fn member(entry: &Entry) -> (&'static str, Member) {
         Entry::ParentsAddress(address, name) => {
             (vmac::PARENTS_ADDRESSES, [address.octets(), vmac::padded(name.as_str())].concat().into())
         }
+    }
+}
+
+fn octets(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
     }
 }
 

@@ -25,8 +25,8 @@ pub(super) struct Tables {
     /// The address families whose nftables table exists, each with the groups of rules (for VIPs, for VMACs)
     /// that are up to date.
     installed: HashMap<Family, HashSet<Part>>,
-    /// The kernel lacks the nftables `dup` expression, so the VMAC rules cannot be installed.
-    cannot_duplicate: bool,
+    /// The optional groups of rules that the kernel does not support. They are not tried again.
+    unsupported: HashSet<Part>,
 }
 
 impl Tables {
@@ -56,15 +56,13 @@ impl Tables {
 
     fn apply_family(&mut self, family: Family, changes: &Changes) -> Result<(), FirewallError> {
         let mut needed = self.wanted.parts(family);
-        needed.retain(|part| *part != Part::Vmacs || !self.cannot_duplicate);
+        needed.retain(|part| !self.unsupported.contains(part));
         match self.installed.get(&family) {
             Some(parts) if needed.is_subset(parts) => {}
             None if needed.is_empty() => return Ok(()),
             Some(_) | None => return self.replace(family, needed),
         }
-        let is_here = |entry: &&Entry| {
-            entry.family() == family && (entry.part() != Part::Vmacs || !self.cannot_duplicate)
-        };
+        let is_here = |entry: &&Entry| entry.family() == family && !self.unsupported.contains(&entry.part());
         // Removals come first, because a VMAC's entry may be re-added with another parent.
         let (table, mut messages) = (self.table(family), Vec::new());
         for (set, members) in ruleset::by_set(changes.gone.iter().filter(is_here)) {
@@ -150,12 +148,7 @@ impl Tables {
     fn replace(&mut self, family: Family, mut parts: HashSet<Part>) -> Result<(), FirewallError> {
         let is_new = self.installed.insert(family, HashSet::new()).is_none();
         match self.commit(&self.all(family, &parts)) {
-            Err(error) if error.is_unsupported() && parts.remove(&Part::Vmacs) => {
-                warn!(
-                    "this kernel lacks the nftables `dup` statement, so IGMP and MLD reports are sent from the \
-                     VMAC interfaces"
-                );
-                self.cannot_duplicate = true;
+            Err(error) if error.is_unsupported() && self.give_up_optional_part(&mut parts, &error) => {
                 return if parts.is_empty() { Ok(()) } else { self.replace(family, parts) };
             }
             done => done?,
@@ -165,6 +158,26 @@ impl Tables {
         }
         self.installed.insert(family, parts);
         Ok(())
+    }
+
+    /// Removes one optional group of rules from `parts`, and logs the consequence. Returns whether there was one.
+    fn give_up_optional_part(&mut self, parts: &mut HashSet<Part>, error: &FirewallError) -> bool {
+        if parts.remove(&Part::Vmacs) {
+            warn!(
+                "this kernel lacks the nftables `dup` statement, so IGMP and MLD reports are sent from the VMAC \
+                 interfaces"
+            );
+            self.unsupported.insert(Part::Vmacs);
+        } else if parts.remove(&Part::Refusals) {
+            warn!(
+                "nftables is not available, so during a `fast_handover` a connection to a stopped service is refused \
+                 instead of delayed: {error}"
+            );
+            self.unsupported.insert(Part::Refusals);
+        } else {
+            return false;
+        }
+        true
     }
 
     fn table(&self, family: Family) -> Table<'_> {

@@ -1,6 +1,7 @@
 //! The thread that applies firewall changes. An nftables transaction takes 15 ms or more, which must not
 //! delay adverts.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::{io, thread};
@@ -10,7 +11,7 @@ use tokio::sync::{mpsc, watch};
 use tracing::{error, info, trace, warn};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::FirewallTable;
-use vrrpd_model::units::IfName;
+use vrrpd_model::units::{Family, IfName};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
@@ -30,6 +31,9 @@ pub(super) enum Change {
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
     DropTcp(Vec<IpAddr>),
     StopDroppingTcp,
+    DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
+    StopDroppingRefusals(InstanceId),
+    LoadModule,
     /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
     Vmac(IfName, Vec<Entry>),
     Reconfigure(FirewallTable),
@@ -85,6 +89,8 @@ impl FirewallThread {
 
 struct Thread {
     tables: Tables,
+    /// The addresses of each instance whose refusals are dropped.
+    handovers: HashMap<InstanceId, Arc<[InterfaceAddress]>>,
     removals: Option<RemovalWatch>,
     retry: Retry,
     /// The last nftables transaction failed, and the failure has been logged.
@@ -100,7 +106,14 @@ impl Thread {
             trace!(%error, "cannot monitor nftables for removed rules");
         });
         let tables = Tables::new(settings);
-        Self { tables, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
+        Self {
+            tables,
+            handovers: HashMap::new(),
+            removals: watch.ok(),
+            retry: Retry::default(),
+            failed: false,
+            progress,
+        }
     }
 
     async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
@@ -153,6 +166,23 @@ impl Thread {
                 }
             }
             Change::StopDroppingTcp => self.tables.wanted.unwant_all(&Owner::Reset),
+            Change::DropRefusals(id, addresses) => {
+                for placed in addresses.iter() {
+                    self.tables
+                        .wanted
+                        .want(Entry::HandedOver(placed.address.prefix.address()), &Owner::Instance(id));
+                }
+                self.handovers.insert(id, addresses);
+            }
+            Change::StopDroppingRefusals(id) => {
+                for placed in self.handovers.remove(&id).unwrap_or_default().iter() {
+                    self.tables
+                        .wanted
+                        .unwant(&Entry::HandedOver(placed.address.prefix.address()), &Owner::Instance(id));
+                }
+            }
+            // Any query makes the kernel load the module.
+            Change::LoadModule => drop(self.tables.exists(Family::V4)),
             Change::Vmac(name, entries) => {
                 let owner = Owner::Vmac(name);
                 self.tables.wanted.unwant_all(&owner);
@@ -187,8 +217,8 @@ impl Thread {
             Ok(()) if had_failed => info!("installed the firewall rules after a retry"),
             Err(error) if !had_failed => {
                 error!(
-                    "cannot install the firewall rules, so `no_accept` and `reset_connections` drop no packets: \
-                     {error}"
+                    "cannot install the firewall rules, so `no_accept`, `reset_connections` and `fast_handover` drop no \
+                     packets: {error}"
                 )
             }
             Ok(()) | Err(_) => {}

@@ -2,16 +2,19 @@
 
 use std::fs;
 use std::io::{ErrorKind, Read};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::thread;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
 use crate::harness::bench::{Bench, START};
 use crate::harness::cli::run_command;
+use crate::harness::guest;
 use crate::harness::node::Program;
 use crate::harness::pair::{Pair, assert_no_problem};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
+use crate::harness::script::executable;
 use crate::harness::tap::{Frame, Tap};
 
 const KEYWORD: &str = "@vrrpd fast_handover";
@@ -63,6 +66,113 @@ fn a_master_that_stops_answers_until_the_successor_advertises() {
     bench.lab.wait(START, "the daemon exits", || node.exit_status().is_some_and(|status| status.success()));
     assert!(!node.has_address(Protocol::V3.vip()));
     assert!(bench.adverts_after(bench.last_sent()).is_empty(), "the lower priority was answered");
+}
+
+#[test]
+fn scripts_and_fifo_lines_start_with_the_handover_and_a_hanging_script_does_not_delay_it() {
+    let (bench, directory) = (Bench::new(Protocol::V3), tempfile::tempdir().unwrap());
+    let (log, fifo) = (directory.path().join("log"), directory.path().join("fifo"));
+    let script = executable(
+        directory.path(),
+        "notify",
+        &format!("echo script $3 >> {}; exec sleep 60", log.display()),
+    );
+    let reader = executable(directory.path(), "reader", &format!("exec cat $1 >> {}", log.display()));
+    let globals = format!(
+        "child_wait_time 1\nglobal_defs {{\nnotify_wait 0\nnotify_fifo {}\nnotify_fifo_script {}\n}}\n",
+        fifo.display(),
+        reader.display()
+    );
+    let lines =
+        [KEYWORD, "advert_int 2", "nopreempt", "state BACKUP", &format!("notify {}", script.display())];
+    let node =
+        bench.lab.host(1).start(Program::Vrrpd, &(Protocol::V3.configuration(1, HIGH, &lines) + &globals));
+    let has_notified = |state: &str, times: usize| {
+        let text = fs::read_to_string(&log).unwrap_or_default();
+        [format!("script {state}"), format!("\"VI_1\" {state}")]
+            .iter()
+            .all(|line| text.matches(line).count() == times)
+    };
+    node.wait_for_log("Entering BACKUP STATE");
+    bench.send(&bench.advert(0).every(2));
+    bench.lab.wait(START, "MASTER is notified", || has_notified("MASTER", 1));
+
+    let (status, output) = run_command(&node, &["switchover", "VI_1"]);
+    assert_eq!(status, Some(1), "{output}");
+    bench
+        .lab
+        .wait(START, "MASTER is notified again", || has_notified("BACKUP", 2) && has_notified("MASTER", 2));
+    assert_eq!(node.host().count_removals(Protocol::V3.vip()), 0);
+
+    node.signal(Signal::SIGTERM);
+    bench.lab.wait(START, "STOP is notified", || has_notified("STOP", 1));
+    assert!(node.has_address(Protocol::V3.vip()));
+    bench.send(&bench.advert(LOW).every(2));
+    bench
+        .lab
+        .wait(Duration::from_millis(500), "the VIP is removed", || !node.has_address(Protocol::V3.vip()));
+    bench.lab.wait(START, "the daemon exits", || node.exit_status().is_some());
+    assert!(has_notified("STOP", 1));
+}
+
+/// Returns whether the VIP refuses a TCP connection and a UDP datagram to a port on which nothing listens.
+fn refusals(bench: &Bench) -> [bool; 2] {
+    const TIMEOUT: Duration = Duration::from_millis(200);
+    let server = SocketAddr::new(bench.protocol.bare_vip().parse().unwrap(), 9);
+    bench.lab.bridge.inside(|| {
+        let socket = UdpSocket::bind(if server.is_ipv6() { "[::]:0" } else { "0.0.0.0:0" }).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket.connect(server).unwrap();
+        socket.send(b"?").unwrap();
+        let errors =
+            [TcpStream::connect_timeout(&server, TIMEOUT).unwrap_err(), socket.recv(&mut [0]).unwrap_err()];
+        errors.map(|error| error.kind() == ErrorKind::ConnectionRefused)
+    })
+}
+
+#[test]
+fn a_master_refuses_no_connection_while_it_waits_for_a_successor() {
+    for protocol in [Protocol::V3, Protocol::V3Ipv6] {
+        let bench = Bench::new(protocol);
+        let lines = [KEYWORD, "advert_int 2", "nopreempt", "state BACKUP"];
+        let node = bench.start_master_after(&bench.advert(0).every(2), HIGH, &lines);
+        let has_rule = || node.host().output("nft list ruleset").contains(protocol.bare_vip());
+        assert!(bench.lab.resolve_mac(protocol.bare_vip()).is_some());
+        assert_eq!(refusals(&bench), [true; 2]);
+
+        thread::scope(|scope| {
+            scope.spawn(|| run_command(&node, &["switchover", "VI_1"]));
+            bench.lab.wait(START, "the rule is installed", has_rule);
+            assert_eq!(refusals(&bench), [false; 2]);
+        });
+        bench.lab.wait(START, "the master has resumed", || !has_rule());
+        assert_eq!(refusals(&bench), [true; 2]);
+
+        assert!(node.stop(START).success());
+        assert_eq!(node.host().output("nft list ruleset"), "");
+    }
+}
+
+mod in_guest {
+    use super::*;
+
+    /// The kernel of user-mode Linux has no nftables for IPv4.
+    #[test]
+    fn a_kernel_without_nftables_gets_one_warning() {
+        guest::in_uml(|| {
+            let pair = pair(Protocol::V3, Program::Vrrpd, &["nopreempt", "state BACKUP", KEYWORD]);
+            for node in [&pair.master, &pair.backup, &pair.master] {
+                let (status, output) = run_command(node, &["switchover", "VI_1"]);
+                assert!(
+                    status == Some(0) && output.contains("before this node released the VIP"),
+                    "{output}"
+                );
+            }
+            assert!(pair.master.stop(START).success());
+            pair.master.assert_logged("nftables is not available", 1);
+            pair.master.assert_logged("firewall rules", 0);
+        });
+    }
 }
 
 #[test]
