@@ -53,7 +53,9 @@ struct Job {
     call: Call,
     period: Period,
     /// Whether a peer can trigger the script at will, so that its failures must not flood the log.
-    is_repetitive: bool,
+    is_triggered_by_peer: bool,
+    /// Whether the script has already run for the current state.
+    is_repetition: bool,
 }
 
 /// A notify script that has ended. It has no result if it was adopted or never started.
@@ -170,11 +172,12 @@ impl NotifyRunner {
         notice: &Notice,
         variable: Option<(String, String)>,
     ) -> Vec<Job> {
-        let is_repetitive = notice.kind == NoticeKind::LowerPriorityAdvert;
+        let is_triggered_by_peer = notice.kind == NoticeKind::LowerPriorityAdvert;
         let mut jobs = Vec::new();
         for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
             call.variables.extend(variable.clone());
-            jobs.push(Job { call, period: self.failures.period(instance), is_repetitive });
+            let period = self.failures.period(instance);
+            jobs.push(Job { call, period, is_triggered_by_peer, is_repetition: false });
         }
         jobs
     }
@@ -294,9 +297,12 @@ impl NotifyRunner {
         }
     }
 
-    fn record_result(&mut self, Job { call, period, is_repetitive }: &Job, result: &RunResult) {
+    fn record_result(&mut self, job: &Job, result: &RunResult) {
+        let Job { call, period, is_triggered_by_peer, is_repetition } = job;
         let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
-        if self.failures.record(*period, failure) || !is_repetitive {
+        // A second `mount` or `ip route add` fails because the first one has succeeded, which is no problem.
+        let is_first_failure = !is_repetition && self.failures.record(*period, failure);
+        if is_first_failure || !is_triggered_by_peer {
             warn!(instance = &*call.instance, "{call} {}", result.describe().reveal());
         }
     }
@@ -370,6 +376,7 @@ impl NotifyRunner {
                     log_start(reason, &job.call);
                     self.changed.insert(instance);
                     *self.ready_of.entry(instance).or_default() += 1;
+                    let job = Job { is_repetition: reason == StartReason::Repetition, ..job };
                     self.ready.push_back((now, id, instance, job));
                 }
                 Step::Dropped(states) => warn!(

@@ -141,6 +141,29 @@ async fn a_script_that_never_ends_is_left_running_until_the_end_of_the_stop() {
 }
 
 #[tokio::test]
+async fn a_script_that_fails_only_in_its_repetition_is_no_problem() {
+    let mut lab = Fixture::new();
+    let scripts = Arc::new(NotifyScripts {
+        backup: lab.script("backup", "until [ -e $L.go ]; do sleep 0.01; done"),
+        master: lab.script("master", "echo master >>$L; mkdir $L.once"),
+        ..NotifyScripts::default()
+    });
+    lab.notify(BACKUP, &scripts);
+    lab.notify(MASTER, &scripts);
+    lab.now = lab.now + Duration::from_secs(10);
+    lab.drive();
+    lab.one_ends().await;
+    fs::write(lab.path("log.go"), "").unwrap();
+    lab.all_end().await;
+    assert_eq!(lab.log(), "master\nmaster\n");
+    assert!(lab.runner.failure(A).is_none());
+
+    lab.notify(MASTER, &scripts);
+    lab.all_end().await;
+    assert!(lab.runner.failure(A).is_some());
+}
+
+#[tokio::test]
 async fn a_script_that_cannot_be_started_holds_nothing_up() {
     let mut lab = Fixture::new();
     let broken = lab.script("broken", "");
