@@ -264,6 +264,7 @@ impl Election {
             debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
             backup.is_ready &= self.preempted_master().is_none();
             backup.silent_since = None;
+            backup.released_by = Some(from);
             backup.since = since;
             backup.wait = Wait::Skew;
             backup.lower_master_until = None;
@@ -369,6 +370,13 @@ impl Election {
     /// Returns the reason for becoming MASTER as text for the log.
     fn describe_claim(&self) -> String {
         let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
+        // A wait for the sync group has replaced the skew time of all members but the last.
+        if let Some(from) = backup.released_by
+            && backup.wait != Wait::Deferred
+        {
+            return format!("{from} stepped down");
+        }
+
         let master_address = self.master.map(|master| master.address);
         match (backup.wait, master_address) {
             (Wait::Skew, Some(from)) => format!("{from} stepped down"),

@@ -1,5 +1,6 @@
 //! The states of an instance, each with the data and timers that exist only in that state.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
@@ -27,6 +28,8 @@ pub(super) struct Backup {
     /// The value of `since` before a wait for the sync group restarted the timer without an advert.
     pub(super) silent_since: Option<Instant>,
     pub(super) wait: Wait,
+    /// The router that has sent priority 0 since the last accepted advert.
+    pub(super) released_by: Option<IpAddr>,
     /// The end of `preempt_delay`, until which lower-priority adverts are accepted. Set by the first such
     /// advert.
     pub(super) preempt_at: Option<Instant>,
@@ -47,6 +50,7 @@ impl Backup {
             since,
             silent_since: None,
             wait,
+            released_by: None,
             preempt_at: None,
             is_ready: false,
             is_extended: false,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::harness::lab::Lab;
-use crate::harness::node::Node;
+use crate::harness::node::{Node, Program};
 use crate::harness::pair::{SLACK, SubjectIs};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
 use crate::harness::script::executable;
@@ -113,6 +113,9 @@ fn stop(subject: SubjectIs) {
     assert!(stopped.success(), "{stopped}");
     assert!(has_none(&groups.master), "addresses stayed on the node that stopped");
     groups.lab.wait(LIMIT, "node 2 is MASTER on both links", || has_both(&groups.backup));
+    if subject == SubjectIs::Backup && !Program::is_keepalived_under_test() {
+        groups.lab.wait(LIMIT, "both members log the stop", || groups.backup.count_log("stepped down") == 2);
+    }
 }
 
 fn fail_a_check(subject: SubjectIs) {
