@@ -12,7 +12,7 @@ use tracing::{error, info};
 use vrrpd_control::nodes::HandoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_host::resources::shortage;
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_proto::vrrp::{ResumeState, State};
 use vrrpd_sys::log::{LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Mailer, NotifyRunner};
@@ -911,7 +911,8 @@ impl<'a> Supervisor<'a> {
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
         let global = &self.config.global;
-        let expected = global.longest_handover_at_stop() + NotifyRunner::longest_stop(global.child_wait_time);
+        let wait_for_successors = global.longest_handover_at_stop().max(GlobalDefs::MAX_VMAC_WAIT_AT_STOP);
+        let expected = wait_for_successors + NotifyRunner::longest_stop(global.child_wait_time);
         if has_services && let Some(status) = self.stop_unless_hung(expected + self.config.longest_stop).await
         {
             return self.children.vrrp().check_exit(status);

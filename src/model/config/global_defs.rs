@@ -114,6 +114,8 @@ impl GlobalDefs {
     pub const MAX_NODES: usize = 16;
     /// Limit on the time by which `fast_handover` delays a shutdown.
     pub const MAX_HANDOVER_AT_STOP: Duration = Duration::from_secs(2);
+    /// Limit on the time for which a shutdown keeps the VMACs of its masters. keepalived always keeps them this long.
+    pub const MAX_VMAC_WAIT_AT_STOP: Duration = Duration::from_secs(1);
 
     /// Returns for how long a shutdown may keep the VIPs while it waits for successors.
     pub fn longest_handover_at_stop(&self) -> Duration {

@@ -234,6 +234,11 @@ impl VrrpInstance {
         self.own_interface.iter_mut().map(Box::as_mut).chain(&mut self.address_interfaces)
     }
 
+    /// Whether the instance has a virtual MAC address on any interface.
+    pub fn has_vmac(&self) -> bool {
+        self.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)))
+    }
+
     /// Returns all VIPs in the order in which they are added: `virtual_ipaddress`, then
     /// `virtual_ipaddress_excluded`.
     pub fn all_addresses(&self) -> impl Iterator<Item = &VirtualAddress> {

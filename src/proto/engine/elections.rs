@@ -27,6 +27,7 @@ use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
 use super::tracking::Tracking;
+use super::vmac_wait::VmacWait;
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
@@ -62,6 +63,7 @@ pub(super) struct Elections {
     foreign_routers: ForeignRouters,
     impairments: Impairments,
     causes: Causes,
+    vmac_wait: VmacWait,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -349,6 +351,11 @@ impl Elections {
         self.is_timer_only = true;
         let Ok(vrid) = vrid(datagram.payload) else { return true };
         match self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces()) {
+            Recipient::Slot(slot) if self.vmac_wait.includes(slot) => {
+                if self.instances[slot].is_advert_of_master(now, datagram) {
+                    self.vmac_wait.record_successor(slot);
+                }
+            }
             Recipient::Slot(slot) => {
                 self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                     instance.receive(now, datagram, out)
@@ -834,18 +841,37 @@ impl Elections {
         let first = cx.out.len();
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
-            if !cx.model.global.process.keep_at_stop && self.instances[slot].election().can_offer_vips(now) {
+            let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
+            if is_resigning && self.instances[slot].election().can_offer_vips(now) {
                 self.run_instance(slot, cx, |instance, out| instance.begin_stop(now, now + wait, out));
-            } else {
-                self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
+                continue;
             }
+
+            // The successor of a lease holder cannot advertise until the shutdown has revoked the lease.
+            let has_lease = cx.takeovers.of_member(slot).is_some_and(TakeoverEntry::needs_lease);
+            if is_resigning && self.instances[slot].settings().has_vmac() && !has_lease {
+                self.vmac_wait.begin(now, slot);
+            }
+            self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
         cx.out[first..].sort_by_key(shutdown_order);
         self.groups.notify_stop(cx.out);
     }
 
+    /// Returns when to call [`Self::continue_stop`].
+    pub(super) fn stop_deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.instances.deadline(), self.vmac_wait.deadline()])
+    }
+
+    /// Whether the shutdown waits for no more successors.
+    pub(super) fn has_stopped(&self) -> bool {
+        self.vmac_wait.deadline().is_none() && !self.instances.iter().any(Instance::is_master)
+    }
+
     /// Stops the masters whose handover has ended, each with its sync group, and runs the remaining timers.
     pub(super) fn continue_stop(&mut self, cx: &mut Environment<'_>) {
+        self.vmac_wait.expire(cx.now);
+
         let has_ended = |slot: &Slot| {
             self.instances[*slot].election().handover().is_some_and(|handover| handover.deadline() <= cx.now)
         };

@@ -112,7 +112,7 @@ impl Engine {
             Stage::Running => {
                 Instant::earliest(&[self.elections.instances().deadline(), self.other_deadline])
             }
-            Stage::HandingOver => self.elections.instances().deadline(),
+            Stage::HandingOver => self.elections.stop_deadline(),
             Stage::Gathering | Stage::Stopped => None,
         }
     }
@@ -556,6 +556,7 @@ impl Engine {
         match event {
             Event::Packet(listen, datagram) => {
                 self.with_elections(now, out, |all, cx| all.receive(listen, &datagram, cx));
+                self.finish_stop(out);
             }
             Event::Claimed(interface, message) => {
                 self.with_elections(now, out, |all, cx| all.handle_claim(interface, &message, cx));
@@ -568,9 +569,9 @@ impl Engine {
         }
     }
 
-    /// Completes the shutdown, unless a master still needs the static routes and the VMAC interfaces.
+    /// Completes the shutdown, unless clients still need the static routes and the VMAC interfaces.
     fn finish_stop(&mut self, out: &mut Vec<Action>) {
-        if self.instances().any(Instance::is_master) {
+        if !self.elections.has_stopped() {
             return;
         }
         self.host.remove_statics(out);

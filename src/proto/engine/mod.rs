@@ -38,6 +38,7 @@ mod takeover_status;
 mod taps;
 mod tracking;
 mod view;
+mod vmac_wait;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};

@@ -35,7 +35,7 @@ pub(super) enum Stage {
     /// The engine collects interfaces, addresses and tracked values. No instance has started yet.
     Gathering,
     Running,
-    /// The shutdown has stopped everything except the masters with `fast_handover`, which wait for their successors.
+    /// The shutdown waits for the successors of the masters that have `fast_handover` or a VMAC.
     HandingOver,
     Stopped,
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::config::{OwnKind, VrrpInstance};
+use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, IfName, Instant, MacAddr, WirePriority};
 
 use super::action::{Action, NoticeKind};
@@ -76,7 +76,7 @@ impl ConflictMonitor {
         let now = cx.now;
         self.end(|_, expires_at| now >= expires_at, cx);
         let Some(probe) = self.conflicts.take_due_probe(now) else { return };
-        if !has_vmac(cx.settings()) {
+        if !cx.settings().has_vmac() {
             return cx.out.push(Action::Probe(probe));
         }
         // Once adverts show the other master, a reply would only move the clients to it.
@@ -190,7 +190,8 @@ impl ConflictMonitor {
         mac: Option<MacAddr>,
         settings: &VrrpInstance,
     ) {
-        if has_vmac(settings) {
+        // Switches move a virtual MAC address to the port of any master that answers a probe.
+        if settings.has_vmac() {
             return;
         }
         let Some(probe) = probe else { return };
@@ -342,11 +343,6 @@ impl ConflictMonitor {
             cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: true }));
         }
     }
-}
-
-/// Whether the instance has a virtual MAC address, which switches move to the port of any master that answers a probe.
-fn has_vmac(settings: &VrrpInstance) -> bool {
-    settings.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)))
 }
 
 /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.

@@ -373,6 +373,12 @@ impl Instance {
         }
     }
 
+    /// Whether a packet is a valid advert of another master. Unlike [`Self::receive`], this works after a stop.
+    pub fn is_advert_of_master(&self, now: Instant, datagram: &Datagram<'_>) -> bool {
+        let advert = self.codec.inspect(now, &self.election, datagram);
+        matches!(advert, Ok(Some(advert)) if advert.priority != WirePriority::Release)
+    }
+
     /// The fast path of a backup: handles an advert that equals the previous advert. Returns `false`, and
     /// does nothing, for any other packet.
     #[inline]

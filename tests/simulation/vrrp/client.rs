@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
-use vrrpd_simulate::lan::{RequestOutcome, ScriptBehavior, ScriptEffect};
+use vrrpd_simulate::lan::{HostState, RequestOutcome, ScriptBehavior, ScriptEffect};
 
 use super::harness::conf::{ms, secs};
 use super::harness::handover::cluster::{Cluster, single};
@@ -58,6 +58,30 @@ fn the_switch_keeps_the_virtual_mac_address_on_the_old_port_until_a_frame_moves_
     let mut cluster = with_client(1, &[150, 100], "use_vmac\n vmac_xmit_base");
     cluster.lan.network.drops_announcements = true;
     assert_eq!(outage_of_a_stop(&mut cluster).as_secs(), 38);
+}
+
+#[test]
+fn a_stopping_master_keeps_its_vmac_until_the_successor_advertises_and_for_at_most_a_second() {
+    let cases = [
+        (&[150, 100][..], "use_vmac", 0, ms(610)),
+        (&[150], "use_vmac", 0, secs(1)),
+        (&[150, 100], "use_vmac\n version 3\n advert_int 5", 0, secs(1)),
+        (&[150, 100], "use_vmac", 1, Duration::ZERO),
+        (&[150, 100], "", 0, Duration::ZERO),
+    ];
+    for (priorities, lines, node, expected) in cases {
+        let mut cluster = with_client(1, priorities, lines);
+        let interfaces = cluster.lan.hosts()[node].links().count();
+        cluster.lan.stop(node).unwrap();
+        assert_eq!(cluster.lan.hosts()[node].addresses().count(), 0, "{lines}");
+        if !expected.is_zero() {
+            cluster.lan.run_for(expected - ms(1));
+            assert_eq!(cluster.lan.hosts()[node].links().count(), interfaces, "{lines}");
+            cluster.lan.run_for(ms(1));
+        }
+        assert_eq!(cluster.lan.hosts()[node].state(), HostState::Stopped, "{lines}");
+        assert_eq!(cluster.lan.hosts()[node].links().count(), 1, "{lines}");
+    }
 }
 
 #[test]

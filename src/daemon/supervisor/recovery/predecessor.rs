@@ -98,7 +98,8 @@ impl Predecessor {
 /// agents until its services have stopped, so no other VRRP process may run meanwhile.
 fn wait_for_worker(states: &RunFile, inventory: &Inventory) {
     let mut timeout = EXIT_TIMEOUT;
-    if inventory.models.iter().flat_map(|model| &model.instances).any(|instance| instance.fast_handover) {
+    let mut instances = inventory.models.iter().flat_map(|model| &model.instances);
+    if instances.any(|instance| instance.fast_handover || instance.has_vmac()) {
         timeout += GlobalDefs::MAX_HANDOVER_AT_STOP;
     }
     let Some(file) = states.still_held_after(timeout) else { return };

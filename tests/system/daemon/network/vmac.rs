@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 
+use crate::harness::bench::{Bench, START};
 use crate::harness::capture::Frames;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::namespace::write_sysctl;
 use crate::harness::node::{Host, Program};
 use crate::harness::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
-use crate::harness::protocol::{HIGH, Protocol};
+use crate::harness::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(5);
 
@@ -313,4 +314,19 @@ fn links(host: &Host) -> BTreeSet<String> {
 
 fn address_is_on(host: &Host, device: &str) -> bool {
     host.output(&format!("ip -o address show dev {device}")).contains("10.0.0.100/24")
+}
+
+/// A gateway forwards the frames for the virtual MAC address until the switch has learned the successor's port.
+#[test]
+fn a_stopping_master_keeps_its_vmac_until_the_successor_advertises() {
+    let bench = Bench::new(Protocol::V3);
+    let node = bench.start_master(HIGH, &[]);
+    let has_vmac = || node.host().ip_output("link").contains("vrrp.51");
+    node.signal(Signal::SIGTERM);
+    bench.lab.wait(START, "the VIP is removed", || !node.has_address(Protocol::V3.vip()));
+    bench.lab.assert_holds(Duration::from_millis(200), "the VMAC stays", has_vmac);
+
+    bench.send(&bench.advert(LOW));
+    bench.lab.wait(START, "the daemon exits", || node.exit_status().is_some_and(|status| status.success()));
+    assert!(!has_vmac());
 }
