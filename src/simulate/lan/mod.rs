@@ -28,7 +28,7 @@ pub use client::{Client, RequestOutcome};
 pub use error::Error;
 pub use host::{Host, Interface, Machine};
 pub use host_state::HostState;
-pub use network::Network;
+pub use network::{Flow, LossModel, Network};
 pub use notify_scripts::{ScriptBehavior, ScriptEffect};
 pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;

@@ -1,19 +1,19 @@
 //! Reachability between simulated hosts, and packet delay, loss and duplication.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::Random;
 
 /// The network segments that connect the hosts' interfaces.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Network {
     /// Packets lost per thousand.
     pub loss: u64,
-    /// Whether the packet after a lost one always arrives, among the packets of one host to another that concern the
-    /// same virtual router or address. Loss alone then never causes a failover.
-    pub loses_single_packets: bool,
+    /// Selects further packets to lose.
+    pub loss_model: Option<Box<dyn LossModel>>,
     /// Packets duplicated per thousand.
     pub duplication: u64,
     /// Minimum transit time of a packet.
@@ -28,18 +28,47 @@ pub struct Network {
     pub firewalls: Vec<usize>,
     hosts: usize,
     cuts: BTreeSet<Cut>,
-    /// The flows whose last packet was lost, with [`Self::loses_single_packets`].
-    after_loss: BTreeSet<Flow>,
 }
 
-/// The packets from one sender to one receiver that have the same subject.
+/// Decides which packets are lost, for tests that need more control than a loss rate gives.
+pub trait LossModel: fmt::Debug {
+    /// Returns whether the next packet of `flow` is lost.
+    fn loses(&mut self, flow: Flow) -> bool;
+}
+
+/// The packets of one kind from one sender to one receiver. The numbers are those of hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Flow {
-    Adverts { from: usize, to: usize, vrid: u8 },
-    Bfd { from: usize, to: usize },
-    Neighbor { from: usize, to: usize, address: IpAddr },
-    FromClient { to: usize, vip: IpAddr },
-    ToClient { from: usize, vip: IpAddr },
+pub enum Flow {
+    /// The adverts of one virtual router, except those with priority 0.
+    Adverts {
+        from: usize,
+        to: usize,
+        vrid: u8,
+    },
+    /// The priority 0 adverts of one virtual router.
+    Releases {
+        from: usize,
+        to: usize,
+        vrid: u8,
+    },
+    Bfd {
+        from: usize,
+        to: usize,
+    },
+    /// ARP or neighbor discovery between two hosts.
+    Neighbor {
+        from: usize,
+        to: usize,
+        address: IpAddr,
+    },
+    FromClient {
+        to: usize,
+        vip: IpAddr,
+    },
+    ToClient {
+        from: usize,
+        vip: IpAddr,
+    },
 }
 
 /// A path that drops all packets from host `from` to host `to`.
@@ -55,7 +84,7 @@ impl Network {
     pub(super) fn new(hosts: usize) -> Self {
         Self {
             loss: 0,
-            loses_single_packets: false,
+            loss_model: None,
             duplication: 0,
             delay: Duration::from_micros(100),
             jitter: Duration::ZERO,
@@ -64,7 +93,6 @@ impl Network {
             firewalls: Vec::new(),
             hosts,
             cuts: BTreeSet::new(),
-            after_loss: BTreeSet::new(),
         }
     }
 
@@ -106,19 +134,11 @@ impl Network {
 
     /// Returns random transit times for one packet: none if it is lost, two if it is duplicated.
     pub(super) fn transit_times(&mut self, flow: Flow, random: &mut Random) -> [Option<Duration>; 2] {
-        if self.loses(flow, random) {
+        if random.chance(self.loss) || self.loss_model.as_mut().is_some_and(|model| model.loses(flow)) {
             return [None, None];
         }
         let first = self.delay + random.up_to(self.jitter);
         let second = random.chance(self.duplication).then(|| self.delay + random.up_to(self.jitter));
         [Some(first), second]
-    }
-
-    fn loses(&mut self, flow: Flow, random: &mut Random) -> bool {
-        let is_lost = !self.after_loss.remove(&flow) && random.chance(self.loss);
-        if is_lost && self.loses_single_packets {
-            self.after_loss.insert(flow);
-        }
-        is_lost
     }
 }

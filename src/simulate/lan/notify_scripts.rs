@@ -28,7 +28,7 @@ pub enum ScriptEffect {
     StopService(String),
     /// The service is stopped while the script runs.
     RestartService(String),
-    /// The script takes the exclusive resource at its start, and fails if another host has it. If any script has this
+    /// The script takes the exclusive resource at its end, and fails if another host has it. If any script has this
     /// effect, a host answers clients only while it has the resource.
     AcquireResource,
     /// The script frees the exclusive resource at its end. A loss of power frees it too.
@@ -83,10 +83,9 @@ impl NotifyScripts {
                 ScriptEffect::StartService(check) | ScriptEffect::RestartService(check) => {
                     scripts.stopped_services.remove(&check);
                 }
-                ScriptEffect::ReleaseResource if self.resource_owner == Some(host) => {
-                    self.resource_owner = None
-                }
-                _ => {}
+                ScriptEffect::AcquireResource => drop(self.resource_owner.get_or_insert(host)),
+                ScriptEffect::ReleaseResource => drop(self.resource_owner.take_if(|owner| *owner == host)),
+                ScriptEffect::None | ScriptEffect::StopService(_) => {}
             }
         }
         if scripts.running.is_some() {
@@ -94,14 +93,8 @@ impl NotifyScripts {
         }
 
         let ScriptBehavior { duration, effect } = scripts.waiting.pop_front()?;
-        match &effect {
-            ScriptEffect::StopService(check) | ScriptEffect::RestartService(check) => {
-                scripts.stopped_services.insert(check.clone());
-            }
-            ScriptEffect::AcquireResource if self.resource_owner.is_none() => {
-                self.resource_owner = Some(host)
-            }
-            _ => {}
+        if let ScriptEffect::StopService(check) | ScriptEffect::RestartService(check) = &effect {
+            scripts.stopped_services.insert(check.clone());
         }
         let ends_at = now + duration;
         scripts.running = Some(Run { effect, ends_at });

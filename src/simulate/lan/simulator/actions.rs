@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
@@ -179,7 +179,11 @@ impl<W: Observer> Lan<W> {
         for to in (0..self.hosts.len()).filter(|to| *to != from) {
             let Some(interface) = self.hosts[to].interface_for(segment, sent.destination) else { continue };
             if self.network.reaches(segment, from, to) {
-                let flow = Flow::Adverts { from, to, vrid: sent.advert.vrid.get() };
+                let vrid = sent.advert.vrid.get();
+                let flow = match sent.advert.priority {
+                    WirePriority::Is(_) => Flow::Adverts { from, to, vrid },
+                    WirePriority::Release => Flow::Releases { from, to, vrid },
+                };
                 self.transmit(flow, to, || Scheduled::Packet(interface, packet.clone()));
             }
         }
