@@ -74,16 +74,6 @@ mod last_release {
     fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
         upgrade_and_crash(&downloads::released(downloads::LAST_RELEASE));
     }
-
-    #[test]
-    fn the_last_script_matches_the_state_after_an_upgrade_to_the_default_wait() {
-        let site = with_queued_scripts(&downloads::released(downloads::LAST_RELEASE), "");
-        site.node().install_binary(CURRENT.as_ref());
-        site.run("upgrade");
-        site.wait_for("BACKUP FAULT");
-        site.unblock();
-        site.wait_for("BACKUP FAULT MASTER FAULT");
-    }
 }
 
 mod older_releases {
@@ -92,6 +82,16 @@ mod older_releases {
     #[test]
     fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
         upgrade_and_crash(&downloads::released("84e3157"));
+    }
+
+    #[test]
+    fn the_last_script_matches_the_state_after_an_upgrade_to_the_default_wait() {
+        let site = with_queued_scripts(&downloads::released("192e8d42"), "");
+        site.node().install_binary(CURRENT.as_ref());
+        site.run("upgrade");
+        site.wait_for("BACKUP FAULT");
+        site.unblock();
+        site.wait_for("BACKUP FAULT MASTER FAULT");
     }
 
     #[test]
