@@ -1286,7 +1286,7 @@ impl Election {
     pub fn call_election(&mut self, now: Instant, out: &mut dyn Effects) {
         info!(instance = %self.name, "calling an election at priority {}", self.priority());
         self.calls.record_call(now, self.priority(), self.settings.advert_interval.duration());
-        self.send(now, WirePriority::Release, out);
+        self.send_resignation(now, out);
         for _ in 0..ADVERTS_PER_CALL {
             self.advertise(now, out);
         }

@@ -1,13 +1,13 @@
 //! `fast_handover`: the schedule of the elections that a master calls when its priority falls.
 //!
-//! A call is a priority 0 advert, directly followed by ordinary ones. A backup that accepts those restarts its master
+//! A call is a resignation with priority 0, directly followed by ordinary ones. A backup that accepts those restarts its master
 //! down timer. One that would preempt discards them, and takes over after its skew time.
 
 use std::time::Duration;
 
 use vrrpd_model::units::{Instant, Priority};
 
-/// The number of adverts after the priority 0 advert. A backup that loses all of them takes over with any priority.
+/// The number of adverts after those with priority 0. A backup that loses all of them takes over with any priority.
 pub(super) const ADVERTS_PER_CALL: usize = 3;
 
 /// How long a new master calls no election if it has notify scripts. A script that restarts a checked service would
