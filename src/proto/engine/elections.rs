@@ -414,7 +414,9 @@ impl Elections {
                 Some((slot, claims::sighting(instance, interface, message, cx.host.interfaces(), cx.index)?))
             });
         if let Some((slot, seen)) = found {
-            self.run_instance(slot, cx, |instance, out| instance.handle_claim(now, &name, &seen, out));
+            self.run_member(slot, StepDown::Silent, cx, |instance, out| {
+                instance.handle_claim(now, &name, &seen, out)
+            });
             if self.is_overlapping(slot) {
                 self.drain_if_announced(slot, now);
                 cx.out.push(Action::ReadClaims);

@@ -95,8 +95,9 @@ impl Handover {
         self.has_successor_resigned = priority == WirePriority::Release;
     }
 
-    /// Records the successor's announcement of the last VIP during the overlap.
-    pub(super) fn record_announcement(&mut self) {
+    /// Records the successor's announcement of the last VIP. It begins the overlap if the successor's advert was lost.
+    pub(super) fn record_announcement(&mut self, now: Instant) {
+        self.begin_overlap(now);
         self.progress = Progress::Announced;
     }
 

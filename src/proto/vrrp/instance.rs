@@ -408,10 +408,7 @@ impl Instance {
         if self.completes_announcement(seen)
             && let Some(handover) = self.election.handover_mut()
         {
-            if !handover.is_overlapping() {
-                return;
-            }
-            handover.record_announcement();
+            handover.record_announcement(now);
             // This node's kernel has replied from the virtual MAC address, which draws the switch back to it. The
             // successor's reply to a probe corrects that before the VIP is removed.
             if seen.evidence == Evidence::VirtualMacMessage {
