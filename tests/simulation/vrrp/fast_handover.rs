@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use vrrpd_proto::engine::{MoveMethod, OperatorAction, TargetOutcome};
 
+use super::harness::client::comparison::{self, Verdict};
+use super::harness::client::loss::SingleLosses;
+use super::harness::client::scenario::{Event, Scenario, TimedEvent};
+use super::harness::client::site::{Scripts, Site};
 use super::harness::conf::{ms, secs};
 use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
 use super::harness::handover::random;
@@ -31,7 +35,7 @@ fn count_releases(cluster: &Cluster) -> usize {
 
 /// Returns the number of elections that node 0 has called, each for all its instances.
 fn count_calls(cluster: &Cluster) -> usize {
-    count_releases(cluster) / cluster.lan.hosts()[0].model().instances.len()
+    count_releases(cluster) / 3 / cluster.lan.hosts()[0].model().instances.len()
 }
 
 #[track_caller]
@@ -102,17 +106,27 @@ fn a_lost_priority_0_advert_delays_no_backup() {
         {
             let mut cluster =
                 Cluster::start(1, &[configuration(150, FAST_NOPREEMPT), configuration(100, "")]);
-            cluster.lan.network.loss = 1_000;
-            cluster.lan.network.loses_single_packets = true;
+            cluster.lan.network.loss_model = Some(Box::new(SingleLosses::new(1, 1_000)));
             match action {
                 Some(action) => cluster.send(0, action),
                 None => cluster.lan.stop(0).unwrap(),
             }
-            cluster.lan.network.loss = 0;
+            cluster.lan.network.loss_model = None;
             cluster.settle();
             assert_eq!(cluster.holders(51), [1]);
             assert_eq!(cluster.record().longest_outage().as_millis(), expected_outage.as_millis());
         }
+    }
+}
+
+#[test]
+fn the_successors_announcement_stands_in_for_its_lost_advert() {
+    for configuration in [single, grouped] {
+        let mut cluster = Cluster::start(1, &[configuration(150, FAST_NOPREEMPT), configuration(100, "")]);
+        cluster.lan.network.loss_model = Some(Box::new(SingleLosses::new(1, 1_000)));
+        assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::HandedOver(..)));
+        assert_uninterrupted(&cluster, 1);
+        assert!(!cluster.record().actions().contains("Entered(Master)"), "{}", cluster.record().actions());
     }
 }
 
@@ -262,7 +276,7 @@ fn a_fallen_priority_moves_a_sync_group_after_the_skew_time() {
     cluster.lan.run_for(HANDOVER_TIME);
     assert_uninterrupted(&cluster, 1);
     let actions = cluster.record().actions();
-    assert!(actions.starts_with("0 90 90 90 0 90 90 90"), "{actions}");
+    assert!(actions.starts_with("0 0 0 90 90 90 0 0 0 90 90 90"), "{actions}");
     let scripts = "VJ:Entered(Backup) VI:Entered(Backup) G:Entered(Backup)";
     assert!(actions.contains(&format!("90 {scripts} remove")), "{actions}");
 }
@@ -273,7 +287,7 @@ fn a_called_election_moves_nothing_to_a_backup_that_would_not_preempt() {
         let mut cluster = pair(FAST, backup);
         cluster.set_penalty(0, penalty);
         cluster.lan.run_for(secs(15));
-        assert_eq!(count_releases(&cluster), 1);
+        assert_eq!(count_calls(&cluster), 1);
         assert_eq!(cluster.holders(51), [0]);
         assert_eq!(cluster.record().longest_overlap(), Duration::ZERO, "{penalty} {backup}");
     }
@@ -343,7 +357,7 @@ fn the_calls_of_many_instances_are_spaced() {
     cluster.set_penalty(0, 10);
     cluster.lan.run_for(ms(201));
 
-    let calls = cluster.record().releases();
+    let calls: Vec<_> = cluster.record().releases().iter().step_by(3).collect();
     assert_eq!(calls.len(), 101);
     assert!(calls.windows(2).all(|pair| pair[1].at.since(pair[0].at) == ms(2)));
 }
@@ -355,7 +369,7 @@ fn a_flapping_check_calls_at_most_one_election_per_interval() {
         cluster.set_penalty(0, penalty);
         cluster.lan.run_for(ms(49));
     }
-    assert!((8..=10).contains(&count_releases(&cluster)), "{}", cluster.record().actions());
+    assert!((8..=10).contains(&count_calls(&cluster)), "{}", cluster.record().actions());
     assert_eq!(cluster.record().longest_overlap(), Duration::ZERO, "each recovery was advertised in time");
 }
 
@@ -366,12 +380,60 @@ fn a_second_fall_within_the_interval_is_called_at_its_end() {
     cluster.lan.run_for(ms(200));
     cluster.set_penalty(0, 60);
     cluster.lan.run_for(ms(799));
-    assert_eq!(count_releases(&cluster), 1);
+    assert_eq!(count_calls(&cluster), 1);
     cluster.lan.run_for(ms(1) + HANDOVER_TIME);
     assert_uninterrupted(&cluster, 1);
+}
+
+fn assert_no_harm(site: Site, event: Event) {
+    for seed in 0..10 {
+        let events = vec![TimedEvent { delay: ms(100 * seed), node: 0, event }];
+        let scenario = Scenario { seed, site: site.clone(), earlier: None, events };
+        assert_eq!(comparison::compare(&scenario), Verdict::NoHarm);
+    }
+}
+
+#[test]
+fn a_script_that_restarts_the_service_leaves_no_client_worse_off() {
+    let scripts = Scripts::RestartService(ms(1_200));
+    assert_no_harm(
+        Site { priorities: vec![101, 100], weight: 2, scripts, ..Site::pair() },
+        Event::Penalty(2),
+    );
+}
+
+#[test]
+fn scripts_that_pass_on_a_resource_leave_no_client_worse_off() {
+    for event in [Event::Stop, Event::Switchover, Event::EnterMaintenance, Event::Penalty(60)] {
+        for lines in [vec![], vec!["nopreempt"]] {
+            assert_no_harm(Site { lines, scripts: Scripts::PassResource(ms(100)), ..Site::pair() }, event);
+        }
+    }
+}
+
+#[test]
+fn single_lost_packets_leave_no_client_worse_off() {
+    assert_no_harm(Site { is_grouped: true, loss: 500, ..Site::pair() }, Event::Stop);
+}
+
+#[test]
+fn a_script_that_only_sends_a_message_costs_a_planned_move_nothing() {
+    for event in [Event::Stop, Event::Restart, Event::Switchover, Event::EnterMaintenance] {
+        for lines in [vec![], vec!["nopreempt"]] {
+            let site = Site { lines, scripts: Scripts::SendMessage(secs(2)), ..Site::pair() };
+            let events = vec![TimedEvent { delay: ms(1), node: 0, event }];
+            let outcome = Scenario { seed: 1, site, earlier: None, events }.run(true);
+            assert_eq!(outcome.unanswered, Duration::ZERO, "{event:?}: {}", outcome.timelines);
+        }
+    }
 }
 
 #[test]
 fn a_sample_of_random_clusters_elects_one_permitted_master() {
     random::run(200);
+}
+
+#[test]
+fn in_a_sample_of_random_scenarios_no_client_is_worse_off() {
+    comparison::run(300);
 }

@@ -3,6 +3,7 @@
 
 #![allow(dead_code, reason = "each of the two test targets uses only a part of the harness")]
 
+pub(crate) mod client;
 pub(crate) mod conf;
 mod down_timer;
 pub(crate) mod faults;

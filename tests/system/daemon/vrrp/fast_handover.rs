@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{ErrorKind, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
-use std::thread;
+use std::process::Command;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -11,6 +11,7 @@ use nix::sys::signal::Signal;
 use crate::harness::bench::{Bench, START};
 use crate::harness::cli::run_command;
 use crate::harness::guest;
+use crate::harness::lab::Lab;
 use crate::harness::node::Program;
 use crate::harness::pair::{Pair, assert_no_problem};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
@@ -140,11 +141,13 @@ fn a_master_refuses_no_connection_while_it_waits_for_a_successor() {
         assert!(bench.lab.resolve_mac(protocol.bare_vip()).is_some());
         assert_eq!(refusals(&bench), [true; 2]);
 
-        thread::scope(|scope| {
-            scope.spawn(|| run_command(&node, &["switchover", "VI_1"]));
-            bench.lab.wait(START, "the rule is installed", has_rule);
-            assert_eq!(refusals(&bench), [false; 2]);
-        });
+        let mut switchover = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+        switchover.arg("-r").arg(node.directory().join("vrrp.pid")).args(["switchover", "VI_1"]);
+        let mut switchover = switchover.spawn().unwrap();
+        bench.lab.wait(START, "the rule is installed", has_rule);
+        assert_eq!(refusals(&bench), [false; 2]);
+
+        assert_eq!(switchover.wait().unwrap().code(), Some(1));
         bench.lab.wait(START, "the master has resumed", || !has_rule());
         assert_eq!(refusals(&bench), [true; 2]);
 
@@ -160,17 +163,28 @@ mod in_guest {
     #[test]
     fn a_kernel_without_nftables_gets_one_warning() {
         guest::in_uml(|| {
-            let pair = pair(Protocol::V3, Program::Vrrpd, &["nopreempt", "state BACKUP", KEYWORD]);
-            for node in [&pair.master, &pair.backup, &pair.master] {
+            let lab = Lab::new(2);
+            let start = |number, priority| {
+                let lines = [KEYWORD, "advert_int 1", "nopreempt", "state BACKUP"];
+                lab.host(number).start(Program::Vrrpd, &Protocol::V3.configuration(number, priority, &lines))
+            };
+            let first = start(1, HIGH);
+            lab.wait(Duration::from_secs(30), "node 1 holds the VIP", || {
+                first.has_address(Protocol::V3.vip())
+            });
+            let second = start(2, 150);
+            lab.wait(Duration::from_secs(30), "node 2 is BACKUP", || second.count_log("master set to") > 0);
+
+            for node in [&first, &second, &first] {
                 let (status, output) = run_command(node, &["switchover", "VI_1"]);
                 assert!(
                     status == Some(0) && output.contains("before this node released the VIP"),
                     "{output}"
                 );
             }
-            assert!(pair.master.stop(START).success());
-            pair.master.assert_logged("nftables is not available", 1);
-            pair.master.assert_logged("firewall rules", 0);
+            assert!(first.stop(START).success());
+            first.assert_logged("nftables is not available", 1);
+            first.assert_logged("firewall rules", 0);
         });
     }
 }

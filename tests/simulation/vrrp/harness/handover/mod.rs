@@ -2,4 +2,4 @@
 
 pub(crate) mod cluster;
 pub(crate) mod random;
-mod record;
+pub(crate) mod record;
