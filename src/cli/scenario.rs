@@ -61,8 +61,9 @@ pub(super) struct ScenarioFlags {
     /// Fail or restore a real server, for one node or for all: IP:PORT=fail|ok[@NODE]@TIME[+DURATION]
     #[arg(long, value_name = "EVENT")]
     server: Vec<OsString>,
-    /// Exit with status 1 unless the condition is met. For VIPs: one-owner, unserved<DURATION or master=NODE@TIME, each with the
-    /// optional prefix "INSTANCE.". For virtual servers: traffic=IP:PORT@TIME or no-server<DURATION
+    /// Exit with status 1 unless the condition is met. For VIPs: one-owner, unserved<DURATION,
+    /// unanswered<DURATION or master=NODE@TIME, each with the optional prefix "INSTANCE.". For virtual servers:
+    /// traffic=IP:PORT@TIME or no-server<DURATION
     #[arg(long, value_name = "CONDITION")]
     expect: Vec<OsString>,
     /// Also write the result to FILE, as a diagram (.svg) or as JSON (.json)

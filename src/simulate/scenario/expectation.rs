@@ -1,5 +1,5 @@
-//! Parses and evaluates the `--expect` options of a scenario: `one-owner`, `unserved<5s`, `master=b@30.5s`,
-//! `traffic=10.0.0.5:80@30s`, `no-server<5s`.
+//! Parses and evaluates the `--expect` options of a scenario: `one-owner`, `unserved<5s`, `unanswered<5s`,
+//! `master=b@30.5s`, `traffic=10.0.0.5:80@30s`, `no-server<5s`.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -18,7 +18,7 @@ use super::time::Time;
 const STATES: [&str; 3] = ["master", "backup", "fault"];
 
 /// The accepted forms of `--expect`, for error messages.
-const FORMS: &str = "one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME";
+const FORMS: &str = "one-owner, unserved<TIME, unanswered<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME";
 
 /// A parsed `--expect` option.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(super) struct Expectation {
 enum Expected {
     OneOwner,
     Unserved(Time),
+    /// `unanswered<TIME`: the client of each VIP is unanswered for less than this in total.
+    Unanswered(Time),
     State {
         state: String,
         node: usize,
@@ -74,6 +76,7 @@ impl Expectation {
         match &self.what {
             Expected::OneOwner => self.evaluate_one_owner(report),
             Expected::Unserved(limit) => self.evaluate_unserved(report, *limit),
+            Expected::Unanswered(limit) => self.evaluate_unanswered(report, *limit),
             Expected::Traffic { real, at } => self.evaluate_traffic(report, *real, *at),
             Expected::NoServer(limit) => self.evaluate_no_server(report, *limit),
             Expected::State { state, node, at } => {
@@ -113,6 +116,15 @@ impl Expectation {
             Some(gap) => self.result(gap < limit, format!("the longest outage was {gap} ({})", vip.address)),
             None => self.result(false, format!("no node ever held {}", vip.address)),
         }
+    }
+
+    fn evaluate_unanswered(&self, report: &Report, limit: Time) -> ExpectationResult {
+        // A client that was never answered is worse than any outage.
+        let total = |vip: &Address| vip.client.unanswered.unwrap_or(Time(Duration::MAX));
+        let Some(vip) = self.selected_vips(report).max_by_key(|vip| total(vip)) else {
+            return self.result(false, "no VIP is configured".to_owned());
+        };
+        self.result(total(vip) < limit, format!("the client of {} {}", vip.address, vip.client.summary()))
     }
 
     fn evaluate_traffic(&self, report: &Report, real: SocketAddr, at: Time) -> ExpectationResult {
@@ -198,6 +210,9 @@ impl ConditionParser<'_> {
         }
         if let Some(limit) = condition.strip_prefix("unserved<") {
             return Ok(Expected::Unserved(Time::parse(limit)?));
+        }
+        if let Some(limit) = condition.strip_prefix("unanswered<") {
+            return Ok(Expected::Unanswered(Time::parse(limit)?));
         }
         if let Some(limit) = condition.strip_prefix("no-server<") {
             if self.reals.is_empty() {

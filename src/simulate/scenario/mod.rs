@@ -3,6 +3,7 @@
 //! The result is a [`Report`], which renders as text, JSON or SVG. This module does no I/O.
 
 mod balance;
+mod client;
 mod error;
 mod event;
 mod expectation;

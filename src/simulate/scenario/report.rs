@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
+use super::client::ClientReport;
 use super::time::Time;
 use super::traffic::{ServerChange, set_member};
 
@@ -61,12 +62,13 @@ pub(super) struct NotifyCall {
     pub(super) command: Vec<String>,
 }
 
-/// A VIP and the timeline of the nodes that held it.
+/// A VIP, the timeline of the nodes that held it, and what its client saw.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Address {
     pub(super) address: IpAddr,
     pub(super) instance: String,
     pub(super) spans: Vec<Span>,
+    pub(super) client: ClientReport,
 }
 
 /// A period during which the same nodes held a VIP.

@@ -1,6 +1,6 @@
 //! Runs a scenario: starts all nodes together, applies the events at their times, and builds the report.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use vrrpd_model::config::Model;
 use vrrpd_proto::vrrp::Handover;
 
 use super::balance::{balance, real_servers};
+use super::client::ClientReport;
 use super::error::{ArgumentError, Error};
 use super::event::{Effect, Event, Kind};
 use super::expectation::Expectation;
@@ -68,6 +69,7 @@ struct Vip {
 /// The results of running a scenario on the simulated LAN.
 struct LanRun {
     record: Record,
+    clients: BTreeMap<IpAddr, ClientReport>,
     applied_events: Vec<report::Event>,
 }
 
@@ -90,11 +92,12 @@ pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     let overlap = allowed_overlap(&models);
     // The LAN consumes the models, so copy them if there are load balancers to simulate afterwards.
     let balancer_models = if reals.is_empty() { Vec::new() } else { models.clone() };
-    let LanRun { record, applied_events } = run_lan(models, &names, &vips, &transitions, length)?;
+    let LanRun { record, clients, applied_events } = run_lan(models, &names, &vips, &transitions, length)?;
 
     let mut addresses = Vec::new();
     for Vip { address, instance } in vips {
-        addresses.push(Address { address, instance, spans: record.spans(address, length, overlap) });
+        let client = clients.get(&address).cloned().unwrap_or_default();
+        addresses.push(Address { address, instance, spans: record.spans(address, length, overlap), client });
     }
     let mut report = Report {
         schema: 1,
@@ -176,6 +179,19 @@ fn all_vips(models: &[Model]) -> BTreeSet<Vip> {
     vips
 }
 
+/// Returns, for each VIP, the checks whose failure means that a node cannot answer its clients.
+fn checks_by_vip(models: &[Model]) -> BTreeMap<IpAddr, BTreeSet<String>> {
+    let mut checks: BTreeMap<IpAddr, BTreeSet<String>> = BTreeMap::new();
+    for instance in models.iter().flat_map(|model| &model.instances) {
+        let tracked = instance.track_scripts.iter().filter(|script| !script.reverse);
+        for vip in instance.all_addresses() {
+            let names = tracked.clone().map(|script| script.name.clone());
+            checks.entry(vip.prefix.address()).or_default().extend(names);
+        }
+    }
+    checks
+}
+
 /// Returns how long two nodes may hold a VIP on purpose during a handover.
 fn allowed_overlap(models: &[Model]) -> Duration {
     let has_fast_handover = models.iter().any(|model| model.global.has_fast_handover);
@@ -190,10 +206,14 @@ fn run_lan(
     transitions: &[Transition<'_>],
     length: Time,
 ) -> Result<LanRun, Error> {
+    let checks = checks_by_vip(&models);
     let machines = wire(models)?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
     let record = Record::new(names.to_vec(), vips.iter().map(|vip| vip.address));
     let mut lan = Lan::new(machines, SEED, record)?;
+    for (vip, checks) in checks {
+        lan.add_client(vip, checks.into_iter().collect());
+    }
 
     sample(&mut lan, Record::sample_addresses);
     for node in 0..names.len() {
@@ -209,7 +229,14 @@ fn run_lan(
     }
 
     lan.run_until(START_TIME + length.0);
-    Ok(LanRun { record: lan.observer, applied_events })
+
+    let mut clients = BTreeMap::new();
+    for Vip { address, .. } in vips {
+        if let Some(client) = lan.client(*address) {
+            clients.insert(*address, ClientReport::new(client, names, length));
+        }
+    }
+    Ok(LanRun { record: lan.observer, clients, applied_events })
 }
 
 /// Returns the beginnings and ends of all events, sorted by time.

@@ -1,11 +1,12 @@
-//! Renders a report as an SVG timeline. Each instance has one row per node, colored by state, and one row
-//! per VIP that highlights outages and split brains.
+//! Renders a report as an SVG timeline. Each instance has one row per node, colored by state, and two rows
+//! per VIP: one for the nodes that hold it, and one for its client.
 
 use std::collections::HashSet;
 use std::fmt::Write;
 
 use vrrpd_model::text::visible;
 
+use super::client::ClientReport;
 use super::report::{Address, Change, Report, VirtualServer, describe_servers};
 use super::time::Time;
 
@@ -32,7 +33,7 @@ struct Picture<'r> {
 }
 
 impl Report {
-    /// Renders the report as an SVG timeline, with one row for each node and each VIP.
+    /// Renders the report as an SVG timeline, with one row for each node, each VIP and each client.
     pub fn svg(&self) -> String {
         let mut picture = Picture { report: self, svg: String::new(), y: TOP, rows: 0 };
         let mut seen = HashSet::new();
@@ -108,6 +109,7 @@ impl Picture<'_> {
         }
         for address in report.addresses.iter().filter(|address| address.instance == instance) {
             self.address(address);
+            self.client(&address.client);
         }
         self.y += ROW_HEIGHT / 2.0;
     }
@@ -142,6 +144,43 @@ impl Picture<'_> {
             self.segment(span.from, span.to, class, &what);
         }
         self.y += ROW_HEIGHT;
+    }
+
+    fn client(&mut self, client: &ClientReport) {
+        let label = match client.unanswered {
+            Some(total) => format!("client: {total} unanswered"),
+            None => "client: never answered".to_owned(),
+        };
+        if !self.begin_row(&label) {
+            return;
+        }
+
+        let end = self.report.seconds;
+        let first_answer = client.first_answer.unwrap_or(end);
+        self.segment(Time::default(), first_answer, "init", "the client has not been answered yet");
+        let mut answered_since = first_answer;
+        for outage in &client.outages {
+            self.answered(answered_since, outage.from);
+            answered_since = outage.to;
+        }
+        self.answered(answered_since, end);
+
+        // Drawn last, so that no other bar covers a short one.
+        for outage in &client.outages {
+            self.segment(
+                outage.from,
+                outage.to,
+                "nobody",
+                &format!("the client is unanswered: {}", outage.cause),
+            );
+        }
+        self.y += ROW_HEIGHT;
+    }
+
+    fn answered(&mut self, from: Time, to: Time) {
+        if from < to {
+            self.segment(from, to, "one", "the client is answered");
+        }
     }
 
     fn finish(mut self) -> String {
@@ -188,14 +227,14 @@ impl Picture<'_> {
 
     fn legend(&mut self, y: f64) {
         let colors = [
-            ("master", "MASTER, VIP up"),
+            ("master", "MASTER, VIP up, answered"),
             ("backup", "BACKUP"),
-            ("nobody", "FAULT, VIP down"),
+            ("nobody", "FAULT, VIP down, unanswered"),
             ("two", "split brain"),
             ("off", "off or stopped"),
         ];
         for (index, (class, what)) in colors.into_iter().enumerate() {
-            let x = LEFT + index as f64 * 150.0;
+            let x = LEFT + index as f64 * 180.0;
             let _ = writeln!(
                 self.svg,
                 r#"<rect x="{x:.1}" y="{:.1}" width="12" height="12" class="{class}"/>"#,

@@ -63,6 +63,45 @@ fn a_vip_that_no_node_ever_holds_is_unserved_beside_a_healthy_one() {
 }
 
 #[test]
+fn the_time_without_an_answer_is_a_total_and_includes_a_failing_check() {
+    let stops = [(Kind::Stop, "a@10s+5s"), (Kind::Stop, "a@30s")];
+    assert_eq!(met(&stops, &["unserved<1s", "unanswered<1s", "web.unanswered<1.3s"]), [true, false, true]);
+
+    let report =
+        run_scenario(pair(""), &plan(&[(Kind::Script, "chk=fail@a@10s")], &["unanswered<4s"])).unwrap();
+    assert!(!report.is_met());
+    let total = "was unanswered for 5.024 s in total";
+    assert_eq!(report.expectations[0].found, format!("the client of 10.0.0.100 {total}"));
+    let lines = format!("{total}\n    10.000  for 5.024 s: the requests reach a, where check chk fails\n");
+    assert!(report.text().contains(&lines), "{}", report.text());
+    assert!(report.svg().contains("client: 5.024 s unanswered"));
+
+    let json: serde_json::Value = serde_json::from_str(&report.json()).unwrap();
+    let outage =
+        serde_json::json!({"from": 10.0, "to": 15.024, "cause": "check_fails", "node": "a", "check": "chk"});
+    assert_eq!(
+        json["addresses"][0]["client"],
+        serde_json::json!({"unanswered_seconds": 5.024, "outages": [outage]})
+    );
+}
+
+#[test]
+fn a_client_is_unanswered_if_it_has_followed_a_second_master_that_loses_power() {
+    let events = [(Kind::Cut, "a-b@10s"), (Kind::Kill, "b@20s")];
+    let report = run_scenario(pair(""), &plan(&events, &["unserved<1s", "unanswered<1s"])).unwrap();
+    assert!(report.expectations[0].met && !report.expectations[1].met);
+    assert!(report.text().contains("for 20.000 s: the requests do not reach a node that holds the VIP"));
+}
+
+#[test]
+fn a_client_that_is_never_answered_meets_no_limit() {
+    let events = [(Kind::Script, "chk=fail@a@0s"), (Kind::Script, "chk=fail@b@0s")];
+    let report = run_scenario(pair(""), &plan(&events, &["unanswered<1h"])).unwrap();
+    assert!(!report.is_met());
+    assert_eq!(report.expectations[0].found, "the client of 10.0.0.100 was never answered");
+}
+
+#[test]
 fn a_cut_causes_a_split_brain() {
     assert_eq!(
         met(&[(Kind::Cut, "a-b@10s+5s")], &["one-owner", "master=a@14s", "master=b@14s", "backup=b@20s"]),
@@ -176,7 +215,7 @@ fn invalid_events_and_expectations_are_rejected() {
         (
             &[],
             &["peace"],
-            "--expect peace: expected one-owner, unserved<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME",
+            "--expect peace: expected one-owner, unserved<TIME, unanswered<TIME, master=NODE@TIME, traffic=ADDRESS:PORT@TIME or no-server<TIME",
         ),
     ];
     for (events, expectations, message) in cases {

@@ -1,5 +1,5 @@
-//! Renders a report as text: the events and state changes, the nodes that held each VIP, and the
-//! expectations.
+//! Renders a report as text: the events and state changes, the nodes that held each VIP, what its
+//! client saw, and the expectations.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -45,6 +45,7 @@ impl Report {
         text.push('\n');
         for address in &self.addresses {
             owners(&mut text, address);
+            outages(&mut text, address);
         }
         for server in &self.virtual_servers {
             traffic(&mut text, server);
@@ -68,6 +69,15 @@ fn owners(text: &mut String, address: &Address) {
             _ => format!("{nodes} (handover)"),
         };
         let _ = writeln!(text, "{:>10.3}  {} for {}", span.from.seconds(), visible(&holders), span.length());
+    }
+}
+
+fn outages(text: &mut String, address: &Address) {
+    let _ = writeln!(text, "The client of {} {}", address.address, address.client.summary());
+    for outage in address.client.outages.iter().filter(|outage| outage.length() >= MIN_SPAN).take(MAX_LINES) {
+        let cause = outage.cause.to_string();
+        let _ =
+            writeln!(text, "{:>10.3}  for {}: {}", outage.from.seconds(), outage.length(), visible(&cause));
     }
 }
 
