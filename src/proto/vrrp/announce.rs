@@ -1,8 +1,5 @@
 //! The schedule of a master's gratuitous ARP and neighbour advertisements (`garp_master_*`,
 //! `garp_lower_prio_*`).
-//!
-//! A master does not answer another host's claim to a VIP. That host may be about to win the election, and two masters
-//! that answer each other make clients alternate between them. The VIPs are announced once that host no longer has them.
 
 use std::time::Duration;
 
@@ -10,7 +7,6 @@ use vrrpd_model::config::AnnounceSchedule;
 use vrrpd_model::units::Instant;
 
 use super::announce_limit::AnnounceLimit;
-use super::conflicts::Conflicts;
 use super::context::Context;
 use super::reason::Reason;
 use super::timing::next_period;
@@ -20,8 +16,6 @@ use super::vips::{Vips, push_announcements};
 const YIELD_TIME: Duration = Duration::from_millis(50);
 /// Lower-priority adverts are a flood if they are less than this and less than half an advert interval apart.
 const FLOOD_GAP: Duration = Duration::from_millis(150);
-/// The time without claims after which another host no longer has the VIP. The reply to one probe may be lost.
-const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,12 +31,6 @@ pub(super) struct Bursts {
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
     repairs: AnnounceLimit,
-    /// Rate limit for announcing the VIPs after another master has released them.
-    releases: AnnounceLimit,
-    /// Rate limit for answering probes. It is separate, so that a host that keeps probing cannot delay the others.
-    probes: AnnounceLimit,
-    /// Until when another host is assumed to have a VIP. The VIPs are announced at that time.
-    claimed_until: Option<Instant>,
 }
 
 impl Bursts {
@@ -90,20 +78,14 @@ impl Bursts {
             self.after_yield,
             self.extra,
             self.repairs.deadline(),
-            self.releases.deadline(),
-            self.probes.deadline(),
-            self.claimed_until,
         ])
     }
 
     /// Sends the announcements that are due.
-    pub(super) fn due(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
+    pub(super) fn due(&mut self, cx: &mut Context<'_>) {
         let schedule = &cx.settings().announce;
         let rounds = self.take_due_rounds(cx.now, schedule);
         let is_extra_due = self.take_extra_due(cx.now, schedule);
-        let has_claim_ended = self.take_expired_claim(cx.now, conflicts);
-        let postponed = self.releases.due(cx.now).max(self.probes.due(cx.now));
-        self.announce_unless_claimed(postponed.max(has_claim_ended.into()), cx);
         if let Some(path) = Vips::of(cx.election).held_path() {
             push_announcements(&path.announcements, rounds, cx.out);
             push_announcements(&path.extra_announcements, is_extra_due.into(), cx.out);
@@ -128,39 +110,9 @@ impl Bursts {
         self.repair_caches(schedule.lower_prio_repeat, cx);
     }
 
-    /// Records that another host has a VIP.
-    pub(super) fn record_claim(&mut self, now: Instant) {
-        self.claimed_until = self.claimed_until.max(Some(now + CLAIM_TIMEOUT));
-    }
-
-    /// Announces the VIPs because another master has released them, unless the last burst suffices.
-    pub(super) fn answer_release(&mut self, cx: &mut Context<'_>) {
-        if self.claimed_until.is_some() || !self.covers_release(cx) {
-            self.announce_after_release(cx);
-        }
-    }
-
-    /// Ends the claim of a master that has released the VIPs, and announces them.
-    pub(super) fn announce_after_release(&mut self, cx: &mut Context<'_>) {
-        self.claimed_until = None;
-        let rounds = self.releases.request(cx.now, 1);
-        self.announce_unless_claimed(rounds, cx);
-    }
-
-    /// Announces the VIPs after an ordinary probe, which vrrpd 0.9.0 sends when it has released them. A second master
-    /// probes too, so during a conflict the announcement waits for its end.
-    pub(super) fn answer_probe(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
-        if self.covers_release(cx) || self.claimed_until.is_some() {
-            return;
-        }
-        self.claimed_until = conflicts.other_holder_expected_by().filter(|at| cx.now < *at);
-        let rounds = self.probes.request(cx.now, 1);
-        self.announce_unless_claimed(rounds, cx);
-    }
-
     /// Whether a burst has accompanied the advert to which another master has just yielded, and will be repeated. An
     /// earlier burst may have been lost in a partition.
-    fn covers_release(&self, cx: &Context<'_>) -> bool {
+    pub(super) fn covers_release(&self, cx: &Context<'_>) -> bool {
         let half_interval = cx.settings().advert_interval.duration() / 2;
         let last_burst = self.first.max(self.last_lower_advert);
         let is_repeated = self.second.is_some() || self.after_lower.is_some();
@@ -170,23 +122,6 @@ impl Bursts {
     /// Whether the VIPs were added less than `garp_master_delay` ago.
     pub(super) fn is_second_pending(&self) -> bool {
         self.second.is_some()
-    }
-
-    /// Announces the monitored VIPs `rounds` times, unless another host has one of them.
-    fn announce_unless_claimed(&self, rounds: u32, cx: &mut Context<'_>) {
-        if self.claimed_until.is_none()
-            && let Some(path) = Vips::of(cx.election).held_path()
-        {
-            push_announcements(&path.monitored, rounds, cx.out);
-        }
-    }
-
-    /// Forgets the claim of a host that shows no more signs of having the VIP. Returns whether there was such a claim.
-    fn take_expired_claim(&mut self, now: Instant, conflicts: &Conflicts) -> bool {
-        if self.claimed_until.is_some() {
-            self.claimed_until = self.claimed_until.max(conflicts.other_holder_expected_by());
-        }
-        self.claimed_until.take_if(|until| *until <= now).is_some()
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.

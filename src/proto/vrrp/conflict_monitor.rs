@@ -1,26 +1,22 @@
-//! Recognizes an instance's conflicts in adverts, ARP and neighbor discovery, and reports when they begin and end.
+//! Recognizes an instance's conflicts in adverts, and reports when these and lasting claims begin and end.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::warn;
 use vrrpd_model::config::VrrpInstance;
-use vrrpd_model::units::{AdvertInterval, IfName, Instant, MacAddr, WirePriority};
+use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 
-use super::action::{Action, NoticeKind};
+use super::action::NoticeKind;
 use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
-use super::announce::Bursts;
-use super::conflict::{Claimant, Conflict, Difference};
+use super::conflict::{Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
-use super::reason::Reason;
-use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::state::{Peer, State};
-use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{peek, stated_interval};
-use crate::packet::{Claim, Datagram, DecodeError, Freshness, HeaderError};
+use crate::packet::{Datagram, DecodeError, Freshness, HeaderError};
 
 /// The conflicts of one instance with other hosts.
 #[derive(Debug, Default)]
@@ -28,31 +24,6 @@ pub(super) struct ConflictMonitor {
     conflicts: Conflicts,
     /// One of the instance's VIPs from the latest advert that had a different list.
     shared_vip: Option<IpAddr>,
-    sporadic_claims: SporadicClaims,
-}
-
-/// Counts the claims of a host that answers no probe, and is therefore seen too rarely to confirm a conflict.
-#[derive(Debug, Default)]
-struct SporadicClaims {
-    count: u8,
-    last: Option<Instant>,
-}
-
-impl SporadicClaims {
-    /// The number of claims after which the host is reported.
-    const THRESHOLD: u8 = 5;
-    /// A longer pause between two claims restarts the count.
-    const MAX_PAUSE: Duration = Duration::from_secs(20);
-
-    /// Records a claim, and returns whether the host must be reported.
-    fn record(&mut self, now: Instant) -> bool {
-        if self.last.is_some_and(|last| now.since(last) > Self::MAX_PAUSE) {
-            self.count = 0;
-        }
-        self.last = Some(now);
-        self.count = self.count.saturating_add(1);
-        self.count >= Self::THRESHOLD
-    }
 }
 
 impl ConflictMonitor {
@@ -71,135 +42,30 @@ impl ConflictMonitor {
         self.shared_vip.filter(|_| self.has_seen_other_vips(now))
     }
 
-    /// Ends the conflicts that have expired, and sends a duplicate address probe if one is due.
+    /// Ends the conflicts that have expired.
     pub(super) fn due(&mut self, cx: &mut Context<'_>) {
         let now = cx.now;
         self.end(|_, expires_at| now >= expires_at, cx);
-        let Some(probe) = self.conflicts.take_due_probe(now) else { return };
-        if !cx.settings().has_vmac() {
-            return cx.out.push(Action::Probe(probe));
-        }
-        // Once adverts show the other master, a reply would only move the clients to it.
-        if !self.conflicts.suspects(now, Conflict::explains_claims) {
-            cx.out.push(Action::Probe(AddressProbe { mark: Some(ProbeMark::Held), ..probe }));
-        }
     }
 
-    /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
-    /// probes for it until the other host stops answering.
-    pub(super) fn handle_claim(
+    /// Reports a claim to a VIP that has lasted `since` an earlier time. Returns the open conflict, which may still
+    /// name an earlier claimant.
+    pub(super) fn report_claim(
         &mut self,
-        interface: &IfName,
-        seen: &Sighting,
-        bursts: &mut Bursts,
+        since: Instant,
+        claim: Conflict,
+        timing: Timing,
         cx: &mut Context<'_>,
-    ) {
-        if cx.election.is_silent(cx.now) || !cx.election.is_master() {
-            return;
-        }
-        let Claim { address, mac } = seen.claim;
-        let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
-        let claimant = match seen.evidence {
-            Evidence::Probe => {
-                // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
-                if bursts.is_second_pending()
-                    && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_)))
-                {
-                    self.probe_other_master(cx.now, seen.probe, Some(mac), cx.settings());
-                }
-                return bursts.answer_probe(&self.conflicts, cx);
-            }
-            Evidence::VirtualMacProbe(virtual_mac) => {
-                // If both masters probed, the replies would move the clients back and forth. The mark is proof enough.
-                self.conflicts.leave_probing_to(mac, cx.now);
-                let seen = Sighting { claim: Claim { address, mac: virtual_mac }, probe: None, ..*seen };
-                return self.record_claim(interface, &seen, Claimant::VirtualRouter, bursts, cx);
-            }
-            Evidence::Release => {
-                self.sporadic_claims = SporadicClaims::default();
-                return bursts.answer_release(cx);
-            }
-            Evidence::Handover => {
-                self.sporadic_claims = SporadicClaims::default();
-                return bursts.announce_after_release(cx);
-            }
-            Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
-            Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
-            Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
-            Evidence::Announcement => Claimant::Announcer,
-            Evidence::Use => Claimant::Host,
-        };
-        self.record_claim(interface, seen, claimant, bursts, cx);
+    ) -> Conflict {
+        let confirmation = self.conflicts.record_since(cx.now, since, claim, timing);
+        notify_if_new(confirmation, cx);
+        let open = self.conflicts.confirmed().find(|(_, open)| open.is_kind_of(claim));
+        open.map_or(claim, |(_, open)| open)
     }
 
-    /// Records that `claimant` seems to have a VIP, and starts the probes that verify it.
-    fn record_claim(
-        &mut self,
-        interface: &IfName,
-        seen: &Sighting,
-        claimant: Claimant,
-        bursts: &mut Bursts,
-        cx: &mut Context<'_>,
-    ) {
-        let Claim { address, mac } = seen.claim;
-        // An announcement after a message that may be this node's own would cause the next such message.
-        let is_verified = seen.evidence != Evidence::VirtualMacMessage;
-        if is_verified {
-            bursts.record_claim(cx.now);
-            if cx.may_log(PacketMessage::Claimed) {
-                info!(
-                    instance = %cx.election.name(),
-                    "{mac} on {interface} claims {address}; the VIPs will be announced when that host has released it"
-                );
-            }
-        }
-
-        if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
-            // The other master's adverts may stop: keepalived postpones its own for each one that it rejects. Unlike an
-            // announcement, a probe also reveals this node to that master without attracting clients.
-            return self.probe_other_master(cx.now, seen.probe, Some(mac), cx.settings());
-        }
-        let what = Conflict::Claimed(address, mac, claimant);
-        // A host that answers probes is seen every second. Without this exception, any other would never be reported.
-        let is_sporadic = is_verified && !self.conflicts.is_continuous(cx.now, what);
-        let is_silent = (is_sporadic && self.sporadic_claims.record(cx.now))
-            || (seen.evidence == Evidence::Announcement && self.conflicts.has_silent_host());
-        let timing = if is_silent {
-            Timing::SILENT_HOST
-        } else {
-            Timing::of_claims(cx.settings().advert_interval.duration())
-        };
-        if let Some(probe) = seen.probe {
-            self.conflicts.start_probing(cx.now, what, timing, probe);
-        }
-        if is_verified && self.record(what, timing, cx) && cx.may_log(PacketMessage::Contested) {
-            warn!(
-                instance = %cx.election.name(),
-                "{mac} on {interface} also has VIP {address}: either a duplicate address, or split brain with a master \
-                 whose adverts do not arrive"
-            );
-        }
-    }
-
-    /// Starts or continues probing for a VIP that another host may hold as MASTER. This raises no conflict. `mac` is that
-    /// host's address, if it is known.
-    pub(super) fn probe_other_master(
-        &mut self,
-        now: Instant,
-        probe: Option<AddressProbe>,
-        mac: Option<MacAddr>,
-        settings: &VrrpInstance,
-    ) {
-        // Switches move a virtual MAC address to the port of any master that answers a probe.
-        if settings.has_vmac() {
-            return;
-        }
-        let Some(probe) = probe else { return };
-        // The first reply replaces a MAC address that is not the sender's.
-        let what = Conflict::Claimed(probe.target, mac.unwrap_or(probe.mac), Claimant::Announcer);
-        let timing = Timing::of_claims(settings.advert_interval.duration());
-        self.conflicts.start_probing(now, what, timing, probe);
-        self.conflicts.prolong(now, what, timing);
+    /// Keeps a reported claim open.
+    pub(super) fn prolong_claim(&mut self, now: Instant) {
+        self.conflicts.prolong(now, |conflict| matches!(conflict, Conflict::Claimed(..)));
     }
 
     /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer
@@ -325,10 +191,7 @@ impl ConflictMonitor {
             return false;
         }
         let confirmation = self.conflicts.record(cx.now, what, timing);
-        if let Confirmation::New(what) = confirmation {
-            let state = cx.election.reported_state();
-            cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: false }));
-        }
+        notify_if_new(confirmation, cx);
         confirmation != Confirmation::Pending
     }
 
@@ -342,6 +205,13 @@ impl ConflictMonitor {
             let state = cx.election.reported_state();
             cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: true }));
         }
+    }
+}
+
+fn notify_if_new(confirmation: Confirmation, cx: &mut Context<'_>) {
+    if let Confirmation::New(what) = confirmation {
+        let state = cx.election.reported_state();
+        cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: false }));
     }
 }
 

@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use vrrpd_model::units::{Instant, MacAddr};
+use vrrpd_model::units::Instant;
 
 use super::conflict::Conflict;
-use super::sighting::AddressProbe;
 
 /// Minimum time that conflicting adverts must last to be reported, however short the advert interval.
 const MIN_ADVERT_THRESHOLD: Duration = Duration::from_secs(1);
@@ -21,10 +20,6 @@ const MIN_TIMEOUT: Duration = Duration::from_secs(5);
 const ADVERT_SLACK: Duration = Duration::from_secs(1);
 /// Time after which a conflict with a host that answers no probe ends. Hosts send ARP only when they need to.
 const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(60);
-/// Delay before the first duplicate address probe. In an ordinary failover, the election is decided by then.
-const PROBE_DELAY: Duration = Duration::from_millis(500);
-/// Time between duplicate address probes: `PROBE_MIN` of RFC 5227 §1.1.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The times that confirm and end one conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +54,18 @@ impl Timing {
         let threshold = (advert_interval * 3 / 2).max(MIN_CLAIM_THRESHOLD);
         Self { threshold, max_pause: MIN_CLAIM_THRESHOLD, timeout: MIN_TIMEOUT }
     }
+
+    pub(super) fn threshold(self) -> Duration {
+        self.threshold
+    }
+
+    pub(super) fn max_pause(self) -> Duration {
+        self.max_pause
+    }
+
+    pub(super) fn timeout(self) -> Duration {
+        self.timeout
+    }
 }
 
 /// A confirmed or suspected conflict.
@@ -73,8 +80,6 @@ struct Entry {
     last_from_peer: Instant,
     timing: Timing,
     is_confirmed: bool,
-    /// The probe that makes the other host show whether it still has the VIP, and when to send it next.
-    probe: Option<(Instant, AddressProbe)>,
     /// The last sequence number of the sender's authentication header.
     sequence: Option<u32>,
 }
@@ -102,8 +107,7 @@ impl Entry {
 
     #[inline]
     fn deadline(&self) -> Option<Instant> {
-        let probe = self.probe.map(|(at, _)| at).filter(|at| *at < self.expires_at());
-        Instant::earliest(&[self.is_confirmed.then(|| self.expires_at()), probe])
+        self.is_confirmed.then(|| self.expires_at())
     }
 }
 
@@ -149,7 +153,6 @@ impl Conflicts {
                 last_from_peer: now,
                 timing,
                 is_confirmed: false,
-                probe: None,
                 sequence: None,
             });
             self.entries.len() - 1
@@ -171,51 +174,28 @@ impl Conflicts {
         is_fresh
     }
 
-    /// Sends `probe` periodically for as long as a conflict of the kind of `what` is suspected or open.
-    pub(super) fn start_probing(
+    /// Like [`Self::record`], for a conflict whose packets have already been arriving `since` an earlier time.
+    pub(super) fn record_since(
         &mut self,
         now: Instant,
+        since: Instant,
         what: Conflict,
         timing: Timing,
-        probe: AddressProbe,
-    ) {
-        self.entry(now, what, timing).probe.get_or_insert((now + PROBE_DELAY, probe));
+    ) -> Confirmation {
+        self.entry(now, what, timing).since = since;
+        self.record(now, what, timing)
     }
 
-    /// Keeps a conflict of the kind of `what` suspected or open, without confirming it.
-    pub(super) fn prolong(&mut self, now: Instant, what: Conflict, timing: Timing) {
-        self.entry(now, what, timing).last = now;
-    }
-
-    /// Postpones this node's probes if `sender`, which probes too, has the higher MAC address.
-    pub(super) fn leave_probing_to(&mut self, sender: MacAddr, now: Instant) {
-        for entry in &mut self.entries {
-            if let Some((next, probe)) = &mut entry.probe
-                && probe.mac < sender
-            {
-                *next = now + PROBE_INTERVAL + PROBE_DELAY;
-            }
+    /// Keeps the matching conflicts open, as a further packet would.
+    pub(super) fn prolong(&mut self, now: Instant, matches: impl Fn(Conflict) -> bool) {
+        for entry in self.entries.iter_mut().filter(|entry| matches(entry.what)) {
+            entry.last = now;
         }
-    }
-
-    /// Returns the duplicate address probe that is due, and schedules the next one.
-    pub(super) fn take_due_probe(&mut self, now: Instant) -> Option<AddressProbe> {
-        let entry = self.entries.iter_mut().find(|entry| entry.probe.is_some_and(|(at, _)| at <= now))?;
-        let (_, probe) = entry.probe.take().filter(|_| now < entry.expires_at())?;
-        entry.probe = Some((now + PROBE_INTERVAL, probe));
-        Some(probe)
     }
 
     /// Whether a matching conflict is open, or suspected because of a recent packet.
     pub(super) fn suspects(&self, now: Instant, matches: impl Fn(Conflict) -> bool) -> bool {
         self.entries.iter().any(|entry| matches(entry.what) && now <= entry.expires_at())
-    }
-
-    /// Whether the packets that show a conflict of the kind of `what` arrive without long pauses.
-    pub(super) fn is_continuous(&self, now: Instant, what: Conflict) -> bool {
-        self.entries
-            .iter()
-            .any(|entry| entry.what.is_kind_of(what) && now.since(entry.last) <= entry.timing.max_pause)
     }
 
     /// Returns the time by which another host that still has a VIP will have shown that again.
@@ -224,17 +204,12 @@ impl Conflicts {
         holders.map(|entry| entry.last + entry.timing.max_pause).max()
     }
 
-    /// Whether a conflict is open with [`Timing::SILENT_HOST`].
-    pub(super) fn has_silent_host(&self) -> bool {
-        self.entries.iter().any(|entry| entry.timing == Timing::SILENT_HOST)
-    }
-
     /// Returns the confirmed conflicts with their start times.
     pub(super) fn confirmed(&self) -> impl Iterator<Item = (Instant, Conflict)> {
         self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| (entry.since, entry.what))
     }
 
-    /// Returns when a probe is due, or when a confirmed conflict ends if no further packet arrives.
+    /// Returns when a confirmed conflict ends if no further packet arrives.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.entries.iter().filter_map(Entry::deadline).min()

@@ -14,6 +14,7 @@ use super::advert_watch::Adverts;
 use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::ReplayState;
+use super::claims::Claims;
 use super::conditions::InstanceConditions;
 use super::conflict::Conflict;
 use super::conflict_monitor::ConflictMonitor;
@@ -39,6 +40,7 @@ pub struct Instance {
     codec: AdvertCodec,
     advert_cache: AdvertCache,
     bursts: Bursts,
+    claims: Claims,
     monitor: ConflictMonitor,
     notifier: Notifier,
     log_limiter: PacketLogLimiter,
@@ -58,6 +60,7 @@ impl Instance {
             election: Election::new(settings, quiet_until),
             advert_cache: AdvertCache::default(),
             bursts: Bursts::default(),
+            claims: Claims::default(),
             monitor: ConflictMonitor::default(),
             notifier: Notifier::default(),
             log_limiter: PacketLogLimiter::default(),
@@ -134,7 +137,7 @@ impl Instance {
     ) {
         let Some(shared) = self.monitor.vip_in_other_list(now) else { return };
         let probe = self.vips().monitored().iter().find(|vip| vip.address == shared).and_then(probe_for);
-        self.monitor.probe_other_master(now, probe, None, self.election.settings());
+        self.claims.probe_other_master(now, probe, None, self.election.settings(), &mut self.monitor);
     }
 
     /// Returns whether another router is advertising as MASTER.
@@ -171,15 +174,20 @@ impl Instance {
 
     /// Returns when to call [`Self::due`]; `None` means never.
     pub fn deadline(&self) -> Option<Instant> {
-        let bursts = if self.election.is_advertising() { self.bursts.deadline() } else { None };
-        Instant::earliest(&[self.election.deadline(), bursts])
+        let announcements = if self.election.is_advertising() { self.announcement_deadline() } else { None };
+        Instant::earliest(&[self.election.deadline(), announcements])
+    }
+
+    #[inline]
+    fn announcement_deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.bursts.deadline(), self.claims.announcement_deadline()])
     }
 
     /// Returns when [`Self::due`] must be called to probe for or end a conflict with another host, in addition to
     /// [`Self::deadline`].
     #[inline]
     pub fn conflict_deadline(&self) -> Option<Instant> {
-        self.monitor.conflicts().deadline()
+        Instant::earliest(&[self.monitor.conflicts().deadline(), self.claims.probe_deadline()])
     }
 }
 
@@ -192,9 +200,10 @@ impl Instance {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Election, &mut dyn Effects) -> T,
     ) -> T {
-        let Self { election, codec, bursts, monitor, notifier, log_limiter, .. } = self;
+        let Self { election, codec, bursts, claims, monitor, notifier, log_limiter, .. } = self;
         let was_handing_over = election.is_handing_over();
-        let result = act(election, &mut Parts { now, codec, bursts, monitor, notifier, log_limiter, out });
+        let result =
+            act(election, &mut Parts { now, codec, bursts, claims, monitor, notifier, log_limiter, out });
         if was_handing_over && !election.is_handing_over() {
             out.push(Action::StopDroppingRefusals);
         }
@@ -292,6 +301,7 @@ impl Instance {
     ) {
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.end(|_, _| true, cx);
+        self.claims.stop_probing();
         self.notifier.end_alerts(&self.election, out);
 
         let must_notify = self.notifier.end();
@@ -306,10 +316,12 @@ impl Instance {
         self.run_election(now, out, |election, out| election.give_up_if_stalled(now, out));
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.due(cx);
+        self.claims.probe_if_due(self.monitor.conflicts(), cx);
         self.run_election(now, out, |election, out| election.due(now, out));
         if self.election.is_advertising() {
             let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-            self.bursts.due(self.monitor.conflicts(), cx);
+            self.claims.announce_if_due(self.monitor.conflicts(), cx);
+            self.bursts.due(cx);
         }
     }
 
@@ -317,7 +329,7 @@ impl Instance {
     /// nothing, if anything besides the advert is due. `ahead` counts the batches of adverts that are due with it.
     #[inline]
     pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
-        let others = Instant::earliest(&[self.bursts.deadline(), self.conflict_deadline()]);
+        let others = Instant::earliest(&[self.announcement_deadline(), self.conflict_deadline()]);
         if others.is_some_and(|at| at <= now) {
             return None;
         }
@@ -417,7 +429,7 @@ impl Instance {
             return;
         }
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-        self.monitor.handle_claim(interface, seen, &mut self.bursts, cx);
+        self.claims.receive(interface, seen, &self.bursts, &mut self.monitor, cx);
     }
 
     /// Whether another master announces the last VIP. VIPs are announced in the configured order.
@@ -481,6 +493,7 @@ struct Parts<'a> {
     now: Instant,
     codec: &'a mut AdvertCodec,
     bursts: &'a mut Bursts,
+    claims: &'a mut Claims,
     monitor: &'a mut ConflictMonitor,
     notifier: &'a mut Notifier,
     log_limiter: &'a mut PacketLogLimiter,
@@ -496,6 +509,9 @@ impl Parts<'_> {
         }
 
         let cx = &mut Context { now: self.now, election, log_limiter: self.log_limiter, out: self.out };
+        if state != State::Master {
+            self.claims.stop_probing();
+        }
         match state {
             State::Master => self.codec.counters_mut().became_master += 1,
             State::Backup => self.monitor.end(|conflict, _| conflict.needs_master(), cx),
@@ -517,6 +533,7 @@ impl Effects for Parts<'_> {
             }
             Effect::AddVips => {
                 *self.bursts = Bursts::after_first(now, &settings.announce);
+                self.claims.record_first_burst();
                 self.bursts.follow_preemption(cx);
                 vips.add_resources(cx.out);
             }
@@ -534,6 +551,7 @@ impl Effects for Parts<'_> {
             Effect::DropRefusals => cx.out.push(Action::DropRefusals(vips.held().into())),
             Effect::AnnounceVips => {
                 *self.bursts = Bursts::after_first(now, &settings.announce);
+                self.claims.record_first_burst();
                 vips.announce_again(cx.out);
             }
             Effect::AnnounceSource => {
