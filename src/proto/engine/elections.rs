@@ -34,8 +34,8 @@ use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, CallSpacing, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId,
-    InterfaceAddress, NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
+    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
+    InstanceId, InterfaceAddress, NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -246,7 +246,7 @@ impl Elections {
             self.notify_group(slot, cx.out);
         } else if !was_overlapping && self.is_overlapping(slot) {
             for sibling in self.groups.siblings(slot) {
-                self.run_election(sibling, cx, Election::join_overlap);
+                self.run_election(sibling, cx, Handover::join_overlap);
             }
             self.notify_group(slot, cx.out);
         } else if was_handing_over && election.script_state() == State::Master {
@@ -285,7 +285,7 @@ impl Elections {
         if election.is_due_to_claim(now) && !election.waits_for_lease() {
             self.handle_master_down(slot, cx);
         }
-        if self.instances[slot].election_mut().take_due_call(now, &mut self.call_spacing) {
+        if self.instances[slot].take_due_call(now, &mut self.call_spacing) {
             self.call_election(slot, cx);
         }
         // A master that finds that it was stalled may step down, and its group with it.
@@ -505,8 +505,8 @@ impl Elections {
         let before = self.instances[slot].election().priority();
         self.reassess(slot, cx);
         if self.instances[slot].election().priority() != before {
-            self.run_election(slot, cx, |election, now, out| {
-                election.handle_tracked_priority(now, before, out)
+            self.run_calls(slot, cx, |calls, election, now, out| {
+                calls.handle_priority_change(election, now, before, out)
             });
         }
     }
@@ -609,7 +609,7 @@ impl Elections {
             CommandEffect::Offer(slots, deadline) => {
                 for slot in &slots {
                     self.run_election(*slot, cx, |election, now, out| {
-                        election.offer_vips(now, deadline, out)
+                        Handover::offer(election, now, deadline, out)
                     });
                 }
                 if let Some(slot) = slots.first() {
@@ -670,9 +670,25 @@ impl Elections {
     /// Calls an election for every member, because a backup group takes over only when all its timers have expired.
     fn call_election(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let members = self.groups.unit(slot);
-        if members.iter().all(|member| self.instances[*member].election().may_call_election(cx.now)) {
-            self.run_together(&members, cx, Election::call_election);
+        let may_call = |instance: &Instance| instance.calls().may_call(instance.election(), cx.now);
+        if members.iter().all(|member| may_call(&self.instances[*member])) {
+            for member in members {
+                self.run_calls(member, cx, ElectionCalls::call);
+            }
         }
+    }
+
+    /// Like [`Self::run_election`], for the instance's election calls.
+    fn run_calls(
+        &mut self,
+        slot: Slot,
+        cx: &mut Environment<'_>,
+        act: impl FnOnce(&mut ElectionCalls, &mut Election, Instant, &mut dyn Effects),
+    ) {
+        let now = cx.now;
+        self.run_instance(slot, cx, |instance, out| {
+            instance.run_with_calls(now, out, |calls, election, out| act(calls, election, now, out))
+        });
     }
 
     /// Shortens the overlap once the successor has announced the VIPs of every member. The first overlap that ends
@@ -691,8 +707,9 @@ impl Elections {
 
     /// Returns, by slot, how long a shutdown waits for the successor. The members of a sync group wait equally long.
     fn waits_at_stop(&self) -> Vec<Duration> {
-        let own_wait =
-            |instance: &Instance| instance.election().time_to_successor().min(Handover::MAX_WAIT_AT_STOP);
+        let own_wait = |instance: &Instance| {
+            Handover::time_to_successor(instance.election()).min(Handover::MAX_WAIT_AT_STOP)
+        };
         let mut waits: Vec<Duration> = self.instances.iter().map(own_wait).collect();
         for members in self.groups.member_lists() {
             let longest = members.iter().map(|member| waits[*member]).max().unwrap_or_default();
@@ -719,7 +736,7 @@ impl Elections {
         let has_fifo = model.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
         for (slot, settings) in Slot::enumerate(&model.instances) {
             let has_scripts = has_fifo || settings.notify.has_any() || self.groups.has_scripts(slot);
-            self.instances[slot].election_mut().set_has_scripts(has_scripts);
+            self.instances[slot].calls_mut().set_has_scripts(has_scripts);
         }
         removed
     }
@@ -844,7 +861,7 @@ impl Elections {
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
             let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
-            if is_resigning && self.instances[slot].election().can_offer_vips(now) {
+            if is_resigning && Handover::is_possible(self.instances[slot].election(), now) {
                 self.run_instance(slot, cx, |instance, out| instance.begin_stop(now, now + wait, out));
                 continue;
             }

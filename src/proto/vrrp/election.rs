@@ -12,7 +12,6 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriorit
 use super::advert_watch::{AdvertWatch, Adverts};
 use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
-use super::election_call::{ADVERTS_PER_CALL, CallSpacing, ElectionCalls};
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::log_limiter::PacketMessage;
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
@@ -28,9 +27,6 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
 /// the protocol's own delay is too short for a busy peer to take over.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
-
-/// How long after the end of its skew time a successor's first advert may arrive.
-const SUCCESSOR_DELAY: Duration = Duration::from_millis(50);
 
 /// Replaces [`MIN_HANDOVER_TIME`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
 /// member, or to take over without etcd (`on_store_loss vrrp`).
@@ -88,7 +84,6 @@ pub struct Election {
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
-    calls: ElectionCalls,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -118,7 +113,6 @@ impl Election {
             is_withheld: false,
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
-            calls: ElectionCalls::default(),
             settings,
         }
     }
@@ -130,7 +124,7 @@ impl Election {
             Phase::Backup(_) if !self.conditions.may_be_master() && self.master.is_none() => None,
             Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
             Phase::Backup(backup) => Some(self.end_of_wait(backup)),
-            Phase::Master(master) => Instant::earliest(&[Some(master.next_advert), self.calls.deadline()]),
+            Phase::Master(master) => Some(master.next_advert),
             Phase::Leaving(handover) => Some(handover.deadline()),
         }
     }
@@ -174,7 +168,10 @@ impl Election {
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
             Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
             Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
-            Phase::Leaving(handover) => self.receive_in_handover(now, handover, datagram.source, advert),
+            Phase::Leaving(mut handover) => {
+                handover.receive(self, now, datagram.source, advert);
+                self.phase = Phase::Leaving(handover);
+            }
         }
         false
     }
@@ -185,7 +182,7 @@ impl Election {
             if !handover.is_overlapping() {
                 warn!(instance = %self.name, "no other node has taken over yet; removing the VIPs");
             }
-            self.send_last_advert(now, out);
+            handover.send_last_advert(self, now, out);
             out.apply(self, Effect::RemoveVips);
         } else if self.is_master() {
             self.send_resignation(now, out);
@@ -420,7 +417,6 @@ impl Election {
 impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant) {
         self.master = None;
-        self.calls.record_takeover(last_advert);
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
@@ -469,7 +465,7 @@ impl Election {
 
         // A master that is late by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
-        if !is_ordinary || self.settings.timer_expired_backup.is_some() || self.calls.deadline().is_some() {
+        if !is_ordinary || self.settings.timer_expired_backup.is_some() {
             return None;
         }
 
@@ -478,7 +474,7 @@ impl Election {
     }
 
     /// Sends an advert now, and restarts the advert timer.
-    fn advertise(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn advertise(&mut self, now: Instant, out: &mut dyn Effects) {
         self.advertise_until(now, now + self.settings.advert_interval.duration(), out);
     }
 
@@ -492,14 +488,14 @@ impl Election {
     }
 
     /// Sends one advert, except during `vrrp_startup_delay`.
-    fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn Effects) {
+    pub(super) fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn Effects) {
         if !self.is_quiet(now) {
             out.apply(self, Effect::SendAdvert(priority));
         }
     }
 
     /// Sends priority 0, except during `vrrp_startup_delay`.
-    fn send_resignation(&self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn send_resignation(&self, now: Instant, out: &mut dyn Effects) {
         if !self.is_quiet(now) {
             self.send_priority_zero(out);
         }
@@ -582,7 +578,7 @@ impl Election {
     }
 
     /// Whether the master `peer` wins the election against this instance (RFC 9568 §6.4.3).
-    fn peer_wins(&self, peer: Peer) -> bool {
+    pub(super) fn peer_wins(&self, peer: Peer) -> bool {
         let ours = self.conditions.priority;
         if peer.priority != ours {
             return peer.priority > ours;
@@ -614,7 +610,8 @@ impl Election {
         } else {
             Reason::HigherPriority(peer.address, peer.priority)
         };
-        let wait = if self.has_successor_resigned() { Wait::Skew } else { Wait::MasterDown };
+        let has_resigned = self.handover().is_some_and(Handover::has_successor_resigned);
+        let wait = if has_resigned { Wait::Skew } else { Wait::MasterDown };
         self.enter_backup(now, wait, why, out);
     }
 
@@ -1039,8 +1036,10 @@ impl Election {
     pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn Effects) {
         if how == StepDown::Resign {
             self.resign(now, Wait::Skew, Reason::Group, out);
-        } else if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
-            self.send_last_advert(now, out);
+        } else if let Some(handover) = self.handover()
+            && let Some(Successor { peer, interval }) = handover.successor()
+        {
+            handover.send_last_advert(self, now, out);
             self.yield_to(now, peer, interval, out);
         } else if self.is_master() {
             out.apply(self, Effect::RemoveVips);
@@ -1130,88 +1129,13 @@ impl Election {
     }
 }
 
-/// `fast_handover`.
+/// The transitions that `fast_handover` needs. [`Handover`] and [`super::ElectionCalls`] decide when they happen.
 impl Election {
-    /// Whether the instance is a master that can keep its VIPs until a successor has them. One that was stalled may have
-    /// been replaced already.
-    pub fn can_offer_vips(&self, now: Instant) -> bool {
-        self.settings.fast_handover && self.is_master() && !self.is_stalled(now)
-    }
-
-    /// Returns how long after a priority 0 advert the first advert of any backup can take.
-    pub fn time_to_successor(&self) -> Duration {
-        skew(Priority::clamped(1), self.settings.advert_interval) + SUCCESSOR_DELAY
-    }
-
-    /// Makes a master send priority 0, and keep its VIPs while it waits until `deadline` for a successor.
-    pub fn offer_vips(&mut self, now: Instant, deadline: Instant, out: &mut dyn Effects) {
-        if let Some(handover) = self.handover_mut() {
-            handover.end_by(deadline);
-        } else if self.is_master() {
-            self.send_resignation(now, out);
-            info!(instance = %self.name, "keeping the VIPs until another node takes over");
-            self.begin_handover(Handover::offer(deadline), out);
-        }
-    }
-
-    fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
+    /// Makes a master stop advertising and keep its VIPs, until `handover` ends.
+    pub(super) fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
         self.phase = Phase::Leaving(handover);
         out.apply(self, Effect::DropRefusals);
         out.apply(self, Effect::ReportState);
-    }
-
-    /// Records the first acceptable advert of a handover, and whether its sender resigns again. No advert is answered.
-    fn receive_in_handover(
-        &mut self,
-        now: Instant,
-        mut handover: Handover,
-        from: IpAddr,
-        advert: &ReceivedAdvert<'_>,
-    ) {
-        if handover.successor().is_some() {
-            handover.record_later_advert(advert.priority);
-            self.phase = Phase::Leaving(handover);
-            return;
-        }
-
-        let WirePriority::Is(priority) = advert.priority else { return };
-        let peer = Peer { address: from, priority };
-        if self.switchover_role.refuses(priority) {
-            self.switchover_role = SwitchoverRole::Refused(from, priority);
-        } else if handover.is_offer() || self.peer_wins(peer) {
-            info!(instance = %self.name, "{from} is taking over with priority {priority}");
-            handover.record_successor(now, Successor { peer, interval: advert.interval });
-            self.phase = Phase::Leaving(handover);
-        }
-    }
-
-    /// Begins a master's overlap, because another member of its sync group has a successor.
-    pub fn join_overlap(&mut self, now: Instant, out: &mut dyn Effects) {
-        if let Some(handover) = self.handover_mut() {
-            handover.begin_overlap(now);
-        } else if self.is_master() {
-            self.begin_handover(Handover::preemption(now, None), out);
-        }
-    }
-
-    /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
-    /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
-    fn send_last_advert(&self, now: Instant, out: &mut dyn Effects) {
-        let Some(successor) = self.handover().and_then(Handover::successor) else { return };
-        if !self.settings.higher_prio_send_advert || self.has_successor_resigned() {
-            return;
-        }
-
-        let lowest = Priority::clamped(1);
-        if self.peer_wins(successor.peer) {
-            self.send(now, WirePriority::Is(self.priority()), out);
-        } else if successor.peer.priority > lowest {
-            self.send(now, WirePriority::Is(lowest), out);
-        }
-    }
-
-    fn has_successor_resigned(&self) -> bool {
-        self.handover().is_some_and(Handover::has_successor_resigned)
     }
 
     pub fn handover(&self) -> Option<Handover> {
@@ -1231,64 +1155,21 @@ impl Election {
         self.is_stalled(now) || self.is_handing_over()
     }
 
-    /// Handles a change of the priority by a tracked object. The election is called from a timer, so that all members
-    /// of a sync group have their new priorities by then.
-    pub fn handle_tracked_priority(&mut self, now: Instant, before: Priority, out: &mut dyn Effects) {
-        if self.state() == State::Backup {
-            return self.withdraw_from_call();
-        }
-        if !self.may_call_election(now) {
-            return;
-        }
-
-        if self.priority() < before {
-            self.calls.record_fall(now, before);
-        } else if self.calls.record_rise(now, self.priority()) {
-            self.advertise(now, out);
-        }
+    /// Returns since when a master has been advertising without a stall or a handover.
+    pub(super) fn advertising_since(&self) -> Option<Instant> {
+        if let Phase::Master(master) = self.phase { Some(master.since) } else { None }
     }
 
-    /// Restores the master down timer of a backup that no longer outranks the master that has called an election, as
-    /// after the failure of a shared backend. That master's next advert would come too late.
-    fn withdraw_from_call(&mut self) {
-        if self.settings.fast_handover
-            && let Phase::Backup(backup) = self.phase
+    /// Restores the master down timer of a backup that is in its skew time, but no longer outranks the master that has
+    /// advertised since its priority 0.
+    pub(super) fn accept_master_unless_outranked(&mut self) {
+        if let Phase::Backup(backup) = self.phase
             && backup.wait == Wait::Skew
-            && let Some(caller) = backup.live_lower_master()
-            && self.accepts_master(caller.priority)
+            && let Some(master) = backup.live_lower_master()
+            && self.accepts_master(master.priority)
         {
-            self.set_master(caller, self.master_interval);
+            self.set_master(master, self.master_interval);
             self.phase = Phase::Backup(Backup::waiting(backup.since, Wait::MasterDown));
-        }
-    }
-
-    /// Returns whether it is time for [`Self::call_election`]. Must precede [`Self::due`].
-    pub(crate) fn take_due_call(&mut self, now: Instant, spacing: &mut CallSpacing) -> bool {
-        self.calls.take_due(now, self.priority(), spacing)
-    }
-
-    /// Sets whether the instance or its sync group has a notify script, or writes to a notify FIFO.
-    pub fn set_has_scripts(&mut self, has_scripts: bool) {
-        self.calls.set_has_scripts(has_scripts);
-    }
-
-    /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt, and whose
-    /// notify scripts have had time to finish.
-    pub fn may_call_election(&self, now: Instant) -> bool {
-        self.settings.fast_handover
-            && self.settings.preemption != Preemption::Never
-            && self.is_master()
-            && !self.is_silent(now)
-            && !self.calls.is_in_grace_time(now)
-    }
-
-    /// Makes a backup that would preempt this master do so after its skew time.
-    pub fn call_election(&mut self, now: Instant, out: &mut dyn Effects) {
-        info!(instance = %self.name, "calling an election at priority {}", self.priority());
-        self.calls.record_call(now, self.priority(), self.settings.advert_interval.duration());
-        self.send_resignation(now, out);
-        for _ in 0..ADVERTS_PER_CALL {
-            self.advertise(now, out);
         }
     }
 }

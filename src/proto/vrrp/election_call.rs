@@ -1,14 +1,19 @@
-//! `fast_handover`: the schedule of the elections that a master calls when its priority falls.
+//! `fast_handover`: the elections that a master calls when its priority falls.
 //!
 //! A call is a resignation with priority 0, directly followed by ordinary ones. A backup that accepts those restarts its master
 //! down timer. One that would preempt discards them, and takes over after its skew time.
 
 use std::time::Duration;
 
+use tracing::info;
+use vrrpd_model::config::Preemption;
 use vrrpd_model::units::{Instant, Priority};
 
+use super::election::{Effects, Election};
+use super::state::State;
+
 /// The number of adverts after those with priority 0. A backup that loses all of them takes over with any priority.
-pub(super) const ADVERTS_PER_CALL: usize = 3;
+const ADVERTS_PER_CALL: usize = 3;
 
 /// How long a new master calls no election if it has notify scripts. A script that restarts a checked service would
 /// otherwise make each new master call one, and the VIPs would never stay.
@@ -33,12 +38,11 @@ impl CallSpacing {
     }
 }
 
-/// Limits the calls of one instance to one per advert interval.
+/// Decides when one instance calls an election, which is at most once per advert interval.
 #[derive(Debug, Default)]
-pub(super) struct ElectionCalls {
+pub struct ElectionCalls {
     /// Whether a state change runs a notify script or writes to a FIFO.
     has_scripts: bool,
-    master_since: Option<Instant>,
     pending: Option<PendingCall>,
     last: Option<LastCall>,
 }
@@ -61,23 +65,63 @@ struct LastCall {
 }
 
 impl ElectionCalls {
-    pub(super) fn set_has_scripts(&mut self, has_scripts: bool) {
+    /// Sets whether the instance or its sync group has a notify script, or writes to a notify FIFO.
+    pub fn set_has_scripts(&mut self, has_scripts: bool) {
         self.has_scripts = has_scripts;
     }
 
-    /// Records that the instance has become MASTER or resumed its adverts, which cancels a scheduled call.
-    pub(super) fn record_takeover(&mut self, now: Instant) {
-        self.master_since = Some(now);
-        self.pending = None;
+    /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt, and whose
+    /// notify scripts have had time to finish.
+    pub fn may_call(&self, election: &Election, now: Instant) -> bool {
+        let Some(since) = election.advertising_since() else { return false };
+        let settings = election.settings();
+        let is_in_grace_time = self.has_scripts && now < since + SCRIPT_GRACE_TIME;
+        settings.fast_handover
+            && settings.preemption != Preemption::Never
+            && !election.is_stalled(now)
+            && !is_in_grace_time
     }
 
-    /// Whether the notify scripts of the takeover may be the reason for a fall in priority.
-    pub(super) fn is_in_grace_time(&self, now: Instant) -> bool {
-        self.has_scripts && self.master_since.is_some_and(|since| now < since + SCRIPT_GRACE_TIME)
+    /// Handles a change of the priority by a tracked object. The election is called from a timer, so that all members
+    /// of a sync group have their new priorities by then.
+    pub fn handle_priority_change(
+        &mut self,
+        election: &mut Election,
+        now: Instant,
+        before: Priority,
+        out: &mut dyn Effects,
+    ) {
+        if election.state() == State::Backup && election.settings().fast_handover {
+            // A shared backend may have failed here too. The next advert of the calling master would come too late.
+            return election.accept_master_unless_outranked();
+        }
+        if !self.may_call(election, now) {
+            return;
+        }
+
+        if election.priority() < before {
+            self.record_fall(now, before);
+        } else if self.record_rise(now, election.priority()) {
+            election.advertise(now, out);
+        }
+    }
+
+    /// Makes a backup that would preempt this master do so after its skew time.
+    pub fn call(&mut self, election: &mut Election, now: Instant, out: &mut dyn Effects) {
+        let advertised = election.priority();
+        info!(instance = %election.name(), "calling an election at priority {advertised}");
+        self.pending = None;
+        self.last =
+            Some(LastCall { open_until: now + election.settings().advert_interval.duration(), advertised });
+
+        election.send_resignation(now, out);
+        for _ in 0..ADVERTS_PER_CALL {
+            election.advertise(now, out);
+        }
     }
 
     /// Schedules a call for the earliest time that the limit allows.
-    pub(super) fn record_fall(&mut self, now: Instant, fallen_from: Priority) {
+    fn record_fall(&mut self, now: Instant, fallen_from: Priority) {
         let at = self.last.map_or(now, |last| last.open_until.max(now));
         let pending = self.pending.get_or_insert(PendingCall { at, fallen_from, is_reserved: false });
         pending.fallen_from = pending.fallen_from.max(fallen_from);
@@ -85,7 +129,7 @@ impl ElectionCalls {
 
     /// Returns whether the risen `priority` must be advertised at once. A backup could otherwise take over on the basis
     /// of the last call, only to be preempted.
-    pub(super) fn record_rise(&mut self, now: Instant, priority: Priority) -> bool {
+    fn record_rise(&mut self, now: Instant, priority: Priority) -> bool {
         match &mut self.last {
             Some(last) if now < last.open_until && last.advertised < priority => {
                 last.advertised = priority;
@@ -95,9 +139,9 @@ impl ElectionCalls {
         }
     }
 
-    pub(super) fn record_call(&mut self, now: Instant, advertised: Priority, interval: Duration) {
+    /// Cancels a scheduled call, because the master has stopped or resumed its adverts.
+    pub(super) fn cancel(&mut self) {
         self.pending = None;
-        self.last = Some(LastCall { open_until: now + interval, advertised });
     }
 
     /// Removes a call that is due, unless it must wait for those of other instances. Returns whether it is still needed

@@ -22,6 +22,8 @@ use super::context::Context;
 use super::counters::{CompactCounters, Counters};
 use super::effect::Effect;
 use super::election::{Effects, Election};
+use super::election_call::{CallSpacing, ElectionCalls};
+use super::handover::Handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::notifier::{Notifier, notice};
 use super::reason::Reason;
@@ -37,6 +39,7 @@ use crate::packet::Datagram;
 #[derive(Debug)]
 pub struct Instance {
     election: Election,
+    calls: ElectionCalls,
     codec: AdvertCodec,
     advert_cache: AdvertCache,
     bursts: Bursts,
@@ -58,6 +61,7 @@ impl Instance {
         Self {
             codec: AdvertCodec::new(&settings),
             election: Election::new(settings, quiet_until),
+            calls: ElectionCalls::default(),
             advert_cache: AdvertCache::default(),
             bursts: Bursts::default(),
             claims: Claims::default(),
@@ -76,6 +80,14 @@ impl Instance {
     /// Gives access to the election for changes that have no effects. See also [`Self::run_election`].
     pub fn election_mut(&mut self) -> &mut Election {
         &mut self.election
+    }
+
+    pub fn calls(&self) -> &ElectionCalls {
+        &self.calls
+    }
+
+    pub fn calls_mut(&mut self) -> &mut ElectionCalls {
+        &mut self.calls
     }
 
     pub fn vips(&self) -> Vips<'_> {
@@ -175,7 +187,7 @@ impl Instance {
     /// Returns when to call [`Self::due`]; `None` means never.
     pub fn deadline(&self) -> Option<Instant> {
         let announcements = if self.election.is_advertising() { self.announcement_deadline() } else { None };
-        Instant::earliest(&[self.election.deadline(), announcements])
+        Instant::earliest(&[self.election.deadline(), self.calls.deadline(), announcements])
     }
 
     #[inline]
@@ -200,14 +212,38 @@ impl Instance {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Election, &mut dyn Effects) -> T,
     ) -> T {
-        let Self { election, codec, bursts, claims, monitor, notifier, log_limiter, .. } = self;
+        self.run_with_calls(now, out, |_, election, out| act(election, out))
+    }
+
+    /// Like [`Self::run_election`], with access to the election calls.
+    pub fn run_with_calls<T>(
+        &mut self,
+        now: Instant,
+        out: &mut Vec<Action>,
+        act: impl FnOnce(&mut ElectionCalls, &mut Election, &mut dyn Effects) -> T,
+    ) -> T {
+        let Self { election, calls, codec, bursts, claims, monitor, notifier, log_limiter, .. } = self;
         let was_handing_over = election.is_handing_over();
-        let result =
-            act(election, &mut Parts { now, codec, bursts, claims, monitor, notifier, log_limiter, out });
+        let advertising_since = election.advertising_since();
+
+        let result = act(
+            calls,
+            election,
+            &mut Parts { now, codec, bursts, claims, monitor, notifier, log_limiter, out },
+        );
+
         if was_handing_over && !election.is_handing_over() {
             out.push(Action::StopDroppingRefusals);
         }
+        if election.advertising_since() != advertising_since {
+            calls.cancel();
+        }
         result
+    }
+
+    /// Returns whether it is time for [`ElectionCalls::call`]. Must precede [`Self::due`].
+    pub fn take_due_call(&mut self, now: Instant, spacing: &mut CallSpacing) -> bool {
+        self.calls.take_due(now, self.election.priority(), spacing)
     }
 
     /// Starts the instance. A master resumes without interruption if `saved` holds its state from a VRRP process that
@@ -289,7 +325,9 @@ impl Instance {
     pub fn begin_stop(&mut self, now: Instant, deadline: Instant, out: &mut Vec<Action>) {
         // Unlike a switchover in progress, a shutdown accepts any successor.
         self.set_switchover_role(SwitchoverRole::Idle);
-        self.end_with(now, NoticeKind::Stopped, out, |election, out| election.offer_vips(now, deadline, out));
+        self.end_with(now, NoticeKind::Stopped, out, |election, out| {
+            Handover::offer(election, now, deadline, out)
+        });
     }
 
     fn end_with(
@@ -330,7 +368,7 @@ impl Instance {
     #[inline]
     pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let others = Instant::earliest(&[self.announcement_deadline(), self.conflict_deadline()]);
-        if others.is_some_and(|at| at <= now) {
+        if others.is_some_and(|at| at <= now) || self.calls.deadline().is_some() {
             return None;
         }
         let next = self.election.take_periodic_advert(now, ahead)?;

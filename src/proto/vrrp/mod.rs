@@ -51,7 +51,7 @@ pub use conflict::{Claimant, Conflict, Difference};
 pub use counters::Counters;
 pub use effect::Effect;
 pub use election::{Effects, Election, StepDown};
-pub use election_call::CallSpacing;
+pub use election_call::{CallSpacing, ElectionCalls};
 pub use handover::Handover;
 pub use instance::Instance;
 pub use log_limiter::PacketMessage;

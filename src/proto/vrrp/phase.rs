@@ -88,6 +88,8 @@ pub(super) enum Wait {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Master {
+    /// When the instance became MASTER, or resumed its adverts.
+    pub(super) since: Instant,
     pub(super) last_advert: Instant,
     /// How long the machine has been suspended since this master sent its last advert.
     pub(super) asleep: Duration,
@@ -104,7 +106,14 @@ pub(super) struct Master {
 impl Master {
     pub(super) fn new(last_advert: Instant, interval: Duration) -> Self {
         let next_advert = last_advert + interval;
-        Self { last_advert, asleep: Duration::ZERO, next_advert, listening: false, answered: None }
+        Self {
+            since: last_advert,
+            last_advert,
+            asleep: Duration::ZERO,
+            next_advert,
+            listening: false,
+            answered: None,
+        }
     }
 
     /// Records an advert, which answers every packet received so far, and schedules the `next` one.

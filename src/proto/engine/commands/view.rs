@@ -11,7 +11,9 @@ use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{AdminState, Adverts, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole};
+use crate::vrrp::{
+    AdminState, Adverts, Conflict, Handover, Instance, InstanceId, Slot, State, SwitchoverRole,
+};
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
@@ -93,12 +95,14 @@ impl<'a> Unit<'a> {
     /// Like [`Self::hand_over`], for instances that keep their VIPs until a peer has them (`fast_handover`).
     pub(super) fn offer(self, now: Instant, state: AdminOverride) -> [CommandEffect; 2] {
         let elections = self.instances().map(Instance::election);
-        let wait = elections.map(|election| election.time_to_successor().max(election.handover_time())).max();
+        let wait = elections
+            .map(|election| Handover::time_to_successor(election).max(election.handover_time()))
+            .max();
         [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), now + wait.unwrap_or_default())]
     }
 
     pub(super) fn can_offer_vips(self, now: Instant) -> bool {
-        self.instances().all(|member| member.election().can_offer_vips(now))
+        self.instances().all(|member| Handover::is_possible(member.election(), now))
     }
 
     /// Returns when the current step of a `fast_handover` ends, if one is in progress.
