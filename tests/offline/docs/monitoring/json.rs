@@ -82,6 +82,7 @@ fn the_json_reference_names_every_field_of_check_simulate_and_doctor() {
     for (command, fields) in [
         ("check", schema::field_names("src/cli/message/json.rs")),
         ("simulate", schema::field_names("src/simulate/scenario/report.rs")),
+        ("simulate", schema::field_names("src/simulate/scenario/client.rs")),
         ("doctor", doctor),
     ] {
         let (_, rest) = TEMPLATE.split_once(&format!("## Output of vrrpd {command}\n")).unwrap();
