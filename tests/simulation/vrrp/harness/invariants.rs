@@ -61,11 +61,11 @@ pub(crate) struct Record {
     changed: Instant,
     /// In MASTER: the time of the last or the next scheduled response to another router's advert.
     answered: Instant,
-    /// Until when an advert with other VIPs justifies the probes of a master.
+    /// Until when the signs of another master justify probes, and the timers that end a claim.
     may_probe_until: Instant,
-    /// Until when the timers of an ARP or neighbor discovery message may wake the node. Another master's adverts
-    /// prolong them.
-    claim_timers_until: Instant,
+    last_neighbor_message: Option<Instant>,
+    /// Whether a script that was started late, after a pause, is still running. Its next run may then be skipped.
+    has_late_script: bool,
     /// How long the node listens after a stall. Like `stall_limit`, it dates from before the event being checked.
     listening_time: Duration,
     stall_limit: Duration,
@@ -93,6 +93,8 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
 /// The 5 s for which a conflict outlasts its last advert, plus the 2 s for which unanswered probes continue.
 const PROBE_PERIOD: Duration = Duration::from_secs(7);
+/// How long a master keeps probing for a host that has claimed a VIP repeatedly, but answers no probe.
+const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(60);
 
 type CheckResult = Result<(), String>;
 
@@ -115,7 +117,8 @@ impl Record {
             changed: Instant::ZERO,
             answered: Instant::ZERO,
             may_probe_until: Instant::ZERO,
-            claim_timers_until: Instant::ZERO,
+            last_neighbor_message: None,
+            has_late_script: false,
             listening_time: Duration::ZERO,
             stall_limit: Duration::ZERO,
         }
@@ -128,18 +131,11 @@ impl Record {
             rule(self.state == step.after, "a rejected packet changed the state")?;
             return rule(self.deadline == step.deadline, "a rejected packet moved a deadline");
         }
-        if let Cause::Received(ReceivedAdvert { has_other_vips: true, interval, .. }) = step.cause {
-            let longest = interval.duration().max(step.conf.interval.duration());
-            self.may_probe_until = step.now + longest * 3 + PROBE_PERIOD;
-        }
         if step.cause == Cause::NeighborMessage {
             rule(self.state == step.after, "a neighbor message changed the state")?;
-            self.may_probe_until = self.may_probe_until.max(step.now + PROBE_PERIOD);
+            self.last_neighbor_message = Some(step.now);
         }
-        let is_other_master = matches!(step.cause, Cause::Received(_)) && self.state == Some(State::Master);
-        if step.cause == Cause::NeighborMessage || (is_other_master && step.now < self.claim_timers_until) {
-            self.claim_timers_until = step.now + PROBE_PERIOD;
-        }
+        self.extend_probe_period(step);
         self.check_addresses(step)?;
         self.check_notices(step)?;
         let before = self.state.unwrap_or(State::Init);
@@ -154,6 +150,11 @@ impl Record {
         self.check_deadline(step, after)?;
         self.state = step.after;
         self.deadline = step.deadline;
+        if step.actions.contains(&ActionKind::Run) {
+            self.has_late_script = self.woke;
+        } else if matches!(step.cause, Cause::ScriptPassed | Cause::ScriptFailed) {
+            self.has_late_script = false;
+        }
         self.woke &= step.cause != Cause::Due;
         if matches!(step.cause, Cause::Reload | Cause::ScriptPassed | Cause::ScriptFailed) {
             self.changed = step.now;
@@ -210,7 +211,7 @@ impl Record {
     fn check_mastership(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
         let mut actions = vrrp_actions(step);
-        // The probes after a takeover from a master with other VIPs have their own timer, and attract no client.
+        // The probes for another master have their own timer, and attract no client.
         if step.cause == Cause::Due && step.now < self.may_probe_until {
             actions.retain(|action| *action != ActionKind::Probe);
         }
@@ -311,17 +312,29 @@ impl Record {
         )
     }
 
+    /// Extends [`Self::may_probe_until`] if `step` is a sign of another master.
+    fn extend_probe_period(&mut self, step: &Step<'_>) {
+        let is_master = self.state == Some(State::Master);
+        let was_due_in_pause = self.woke && self.deadline.is_some_and(|at| at < self.may_probe_until);
+        let probes_silent_host = step.actions.contains(&ActionKind::Probe)
+            && self.last_neighbor_message.is_some_and(|at| step.now < at + SILENT_HOST_TIMEOUT);
+        let conflict_timeout = match step.cause {
+            Cause::Received(advert) if is_master || advert.has_other_vips => {
+                advert.interval.duration().max(step.conf.interval.duration()) * 3
+            }
+            Cause::NeighborMessage => Duration::ZERO,
+            _ if was_due_in_pause || probes_silent_host => Duration::ZERO,
+            _ => return,
+        };
+        self.may_probe_until = self.may_probe_until.max(step.now + conflict_timeout + PROBE_PERIOD);
+    }
+
     fn check_pace(&self, step: &Step<'_>, actions: &[ActionKind]) -> CheckResult {
-        let only_runs = !step.actions.is_empty() && actions.is_empty();
+        let only_runs = (!step.actions.is_empty() || self.has_late_script) && actions.is_empty();
         // A postponed answer may only add its announcements to the queue of `garp_interval`.
         let only_queues = !step.conf.gap.is_zero() && step.now < self.answered + ANNOUNCE_BACKOFF;
-        // A probe that was due during a pause is dropped if its reason has expired.
-        let drops_probe = self.woke && self.deadline.is_some_and(|at| at < self.may_probe_until);
-        let follows_claim = self.deadline.is_some_and(|at| at < self.claim_timers_until);
-        rule(
-            only_runs || only_queues || drops_probe || follows_claim || !actions.is_empty(),
-            "woke for nothing",
-        )?;
+        let follows_claim = self.deadline.is_some_and(|at| at < self.may_probe_until);
+        rule(only_runs || only_queues || follows_claim || !actions.is_empty(), "woke for nothing")?;
         let expected = |action: &ActionKind| {
             *action == ActionKind::Send(step.priority) || matches!(action, ActionKind::Announce(_))
         };
@@ -452,7 +465,7 @@ impl Record {
             };
             rule(allowed, "acted like a MASTER without being one")?;
         }
-        let has_reason = step.cause != Cause::Due || !step.actions.is_empty();
+        let has_reason = step.cause != Cause::Due || !step.actions.is_empty() || self.has_late_script;
         rule(has_reason, "woke for nothing")
     }
 
