@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_proto::engine::Action;
+use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::notify::command_lines;
 use vrrpd_proto::vrrp::State;
 
@@ -109,7 +109,10 @@ impl Record {
             let state = match (host.state(), host.engine()) {
                 (HostState::Running | HostState::Paused, Some(engine)) => {
                     for instance in engine.instances() {
-                        let state = state_name(instance.state());
+                        let state = match instance.state() {
+                            State::Init if host.is_stopping() => "stopped",
+                            state => state_name(state),
+                        };
                         self.record_change(at, node, &instance.settings().name, state, String::new());
                     }
                     continue;
@@ -119,9 +122,14 @@ impl Record {
                 (HostState::Suspended, _) => "frozen",
                 (HostState::Stopped, _) => "stopped",
             };
-            for instance in &host.model().instances {
-                self.record_change(at, node, &instance.name, state, String::new());
-            }
+            self.record_node_state(at, node, host, state);
+        }
+    }
+
+    /// Records `state` for all instances of a node.
+    fn record_node_state(&mut self, at: Time, node: usize, host: &Host, state: &'static str) {
+        for instance in &host.model().instances {
+            self.record_change(at, node, &instance.name, state, String::new());
         }
     }
 }
@@ -152,6 +160,11 @@ impl Observer for Record {
         }
         for address in step.added.iter().chain(step.removed) {
             self.record_owners(at, *address, step.hosts);
+        }
+        // A stop that takes time ends in an event of the engine, after which no sample is taken.
+        let host = &step.hosts[step.host];
+        if host.is_stopping() && host.engine().is_some_and(Engine::is_finished) {
+            self.record_node_state(at, step.host, host, "stopped");
         }
     }
 }

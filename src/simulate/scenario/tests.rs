@@ -340,3 +340,13 @@ fn a_path_that_is_lost_moves_the_address_after_its_detection_time() {
         &[("master=a@19s", true), ("master=b@24s", true), ("one-owner", false), ("backup=b@39s", true)],
     );
 }
+
+#[test]
+fn a_node_whose_stop_takes_time_is_shown_as_stopped() {
+    for keyword in ["", "fast_handover", "use_vmac", "use_vmac\n fast_handover"] {
+        let report = run_scenario(pair(keyword), &plan(&[(Kind::Stop, "a@10s")], &[])).unwrap();
+        let after_stop = |change: &&report::Change| change.node == "a" && change.at.0.as_secs() >= 10;
+        let states: Vec<&str> = report.changes.iter().filter(after_stop).map(|change| change.state).collect();
+        assert_eq!(states, ["stopped"], "{keyword}");
+    }
+}
