@@ -65,9 +65,11 @@ impl ClientReport {
 
     /// Describes the total time without an answer, as a predicate of "the client".
     pub(super) fn summary(&self) -> String {
-        match self.unanswered {
-            Some(total) => format!("was unanswered for {total} in total"),
-            None => "was never answered".to_owned(),
+        match (self.unanswered, self.first_answer) {
+            (Some(total), Some(first)) => {
+                format!("was unanswered for {total} in total after its first answer at {first}")
+            }
+            _ => "was never answered".to_owned(),
         }
     }
 }

@@ -70,7 +70,7 @@ fn the_time_without_an_answer_is_a_total_and_includes_a_failing_check() {
     let report =
         run_scenario(pair(""), &plan(&[(Kind::Script, "chk=fail@a@10s")], &["unanswered<4s"])).unwrap();
     assert!(!report.is_met());
-    let total = "was unanswered for 5.024 s in total";
+    let total = "was unanswered for 5.024 s in total after its first answer at 3.414 s";
     assert_eq!(report.expectations[0].found, format!("the client of 10.0.0.100 {total}"));
     let lines = format!("{total}\n    10.000  for 5.024 s: the requests reach a, where check chk fails\n");
     assert!(report.text().contains(&lines), "{}", report.text());
