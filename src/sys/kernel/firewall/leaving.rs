@@ -4,8 +4,8 @@
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
-use super::matchers::ending;
-use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Meta, Table, Verdict};
+use super::matchers::{ending, of_protocol};
+use crate::kernel::nftables::{DataType, Header, Hook, Message, Table, Verdict};
 
 /// Name of the set of addresses. It has no interfaces, since dropping a link-local VIP's packets on another link only
 /// causes a retransmission.
@@ -19,8 +19,8 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> [Message; 3] 
         Family::V4 => (DataType::IPV4_ADDRESS, 16, 4),
         Family::V6 => (DataType::IPV6_ADDRESS, 24, 16),
     };
-    let tcp = Expressions::default().load_meta(Meta::Protocol).is(&[libc::IPPROTO_TCP as u8]);
-    let to_vip = tcp.load(Header::Network, destination, length).looked_up_in(ADDRESSES);
+    let to_vip =
+        of_protocol(libc::IPPROTO_TCP).load(Header::Network, destination, length).looked_up_in(ADDRESSES);
     [
         table.set(SET_ID, ADDRESSES, key),
         table.base_chain(CHAIN, Hook::Input, settings.priority),

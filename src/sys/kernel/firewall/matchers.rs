@@ -1,4 +1,4 @@
-//! Rule fragments that the address rules and the VMAC rules share.
+//! Rule fragments that several kinds of rules share.
 
 use vrrpd_model::config::FirewallTable;
 
@@ -9,11 +9,14 @@ pub(super) const ADVERTISEMENT: u8 = 136;
 /// The key type of a set of ICMPv6 types.
 pub(super) const ICMPV6_TYPE: DataType = DataType { bytes: 1, type_id: 29, native: false };
 
+/// Matches the packets of a transport protocol.
+pub(super) fn of_protocol(protocol: i32) -> Expressions {
+    Expressions::default().load_meta(Meta::Protocol).is(&[protocol as u8])
+}
+
 /// Matches ICMPv6 packets and loads their type into the first register.
 pub(super) fn icmpv6_type() -> Expressions {
-    const ICMPV6: u8 = 58;
-    let icmp = Expressions::default().load_meta(Meta::Protocol).is(&[ICMPV6]);
-    icmp.load(Header::Transport, 0, 1)
+    of_protocol(libc::IPPROTO_ICMPV6).load(Header::Transport, 0, 1)
 }
 
 /// Ends a rule with `verdict`, preceded by a counter if `nftables_counters` is set.

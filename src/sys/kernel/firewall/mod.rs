@@ -61,6 +61,7 @@ pub struct Firewall {
     /// Whether [`Self::progress`] must still report that a batch of firewall changes was postponed. Instances that wait
     /// for the batch treat it as completed.
     has_unreported_progress: bool,
+    has_loaded_module: bool,
 }
 
 impl Firewall {
@@ -99,7 +100,9 @@ impl Firewall {
 
     /// Makes the kernel load nftables, which takes 0.1 s, so that later rules are installed without that delay.
     pub fn load_module(&mut self) {
-        self.enqueue(Change::LoadModule);
+        if !mem::replace(&mut self.has_loaded_module, true) {
+            self.enqueue(Change::LoadModule);
+        }
     }
 
     /// Keeps the kernel's own packets from leaving through a VMAC. `link_local` is the parent's address, if

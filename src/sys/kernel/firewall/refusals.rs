@@ -5,8 +5,8 @@
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
-use super::matchers::ending;
-use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Meta, Table, Verdict};
+use super::matchers::{ending, of_protocol};
+use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Table, Verdict};
 
 /// Name of the set of addresses.
 pub(super) const ADDRESSES: &str = "handover_vips";
@@ -60,8 +60,4 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> [Message; 4] 
         drop_from_vips(tcp_refusals),
         drop_from_vips(udp_refusals),
     ]
-}
-
-fn of_protocol(protocol: i32) -> Expressions {
-    Expressions::default().load_meta(Meta::Protocol).is(&[protocol as u8])
 }

@@ -1,7 +1,6 @@
 //! The thread that applies firewall changes. An nftables transaction takes 15 ms or more, which must not
 //! delay adverts.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::{io, thread};
@@ -89,8 +88,6 @@ impl FirewallThread {
 
 struct Thread {
     tables: Tables,
-    /// The addresses of each instance whose refusals are dropped.
-    handovers: HashMap<InstanceId, Arc<[InterfaceAddress]>>,
     removals: Option<RemovalWatch>,
     retry: Retry,
     /// The last nftables transaction failed, and the failure has been logged.
@@ -106,14 +103,7 @@ impl Thread {
             trace!(%error, "cannot monitor nftables for removed rules");
         });
         let tables = Tables::new(settings);
-        Self {
-            tables,
-            handovers: HashMap::new(),
-            removals: watch.ok(),
-            retry: Retry::default(),
-            failed: false,
-            progress,
-        }
+        Self { tables, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
     }
 
     async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
@@ -167,20 +157,12 @@ impl Thread {
             }
             Change::StopDroppingTcp => self.tables.wanted.unwant_all(&Owner::Reset),
             Change::DropRefusals(id, addresses) => {
+                let owner = Owner::Handover(id);
                 for placed in addresses.iter() {
-                    self.tables
-                        .wanted
-                        .want(Entry::HandedOver(placed.address.prefix.address()), &Owner::Instance(id));
-                }
-                self.handovers.insert(id, addresses);
-            }
-            Change::StopDroppingRefusals(id) => {
-                for placed in self.handovers.remove(&id).unwrap_or_default().iter() {
-                    self.tables
-                        .wanted
-                        .unwant(&Entry::HandedOver(placed.address.prefix.address()), &Owner::Instance(id));
+                    self.tables.wanted.want(Entry::HandedOver(placed.address.prefix.address()), &owner);
                 }
             }
+            Change::StopDroppingRefusals(id) => self.tables.wanted.unwant_all(&Owner::Handover(id)),
             // Any query makes the kernel load the module.
             Change::LoadModule => drop(self.tables.exists(Family::V4)),
             Change::Vmac(name, entries) => {

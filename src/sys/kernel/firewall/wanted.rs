@@ -13,6 +13,8 @@ use super::entry::{Entry, Part};
 pub(super) enum Owner {
     Instance(InstanceId),
     Vmac(IfName),
+    /// An instance's wait for its successor.
+    Handover(InstanceId),
     /// The reset of TCP connections on VIPs that are leaving.
     Reset,
 }
