@@ -59,12 +59,14 @@ impl Timing {
         self.threshold
     }
 
-    pub(super) fn max_pause(self) -> Duration {
-        self.max_pause
+    /// Returns the time by which a conflict that continues sends its next packet.
+    pub(super) fn next_packet_by(self, last_packet: Instant) -> Instant {
+        last_packet + self.max_pause
     }
 
-    pub(super) fn timeout(self) -> Duration {
-        self.timeout
+    /// Returns when a conflict ends if no further packet arrives.
+    pub(super) fn expiry(self, last_packet: Instant, is_confirmed: bool) -> Instant {
+        if is_confirmed { last_packet + self.timeout } else { self.next_packet_by(last_packet) }
     }
 }
 
@@ -102,7 +104,7 @@ impl Entry {
     }
 
     fn expires_at(&self) -> Instant {
-        self.last + if self.is_confirmed { self.timing.timeout } else { self.timing.max_pause }
+        self.timing.expiry(self.last, self.is_confirmed)
     }
 
     #[inline]
@@ -201,7 +203,7 @@ impl Conflicts {
     /// Returns the time by which another host that still has a VIP will have shown that again.
     pub(super) fn other_holder_expected_by(&self) -> Option<Instant> {
         let holders = self.entries.iter().filter(|entry| entry.what.shows_holder());
-        holders.map(|entry| entry.last + entry.timing.max_pause).max()
+        holders.map(|entry| entry.timing.next_packet_by(entry.last)).max()
     }
 
     /// Returns the confirmed conflicts with their start times.

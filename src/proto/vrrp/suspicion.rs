@@ -42,12 +42,12 @@ impl Suspicion {
 
     /// Returns the time by which a host that still has the VIP will have shown that again.
     pub(super) fn next_sign_by(&self) -> Instant {
-        self.last_sign + self.timing.max_pause()
+        self.timing.next_packet_by(self.last_sign)
     }
 
     /// Returns when the suspicion ends if there is no further sign. A reported one lasts as long as its conflict.
     pub(super) fn expires_at(&self) -> Instant {
-        if self.is_reported { self.last_sign + self.timing.timeout() } else { self.next_sign_by() }
+        self.timing.expiry(self.last_sign, self.is_reported)
     }
 
     /// Whether a sign at `now` belongs to this series.
