@@ -118,7 +118,7 @@ impl RequestPath<'_> {
     /// Returns the outcome of a request that reaches a holder of the VIP.
     fn outcome_on(&self, host: usize, client: &Client) -> RequestOutcome {
         for check in client.checks() {
-            if self.hosts[host].failing.contains(check) || self.scripts.has_stopped(host, check) {
+            if !self.scripts.check_passes(self.hosts, host, check) {
                 return RequestOutcome::CheckFails { host, check: check.clone() };
             }
         }

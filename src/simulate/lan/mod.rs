@@ -10,6 +10,7 @@ mod error;
 mod frame;
 mod host;
 mod host_state;
+mod neighbors;
 mod network;
 mod notify_scripts;
 mod observer;

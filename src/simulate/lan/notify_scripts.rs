@@ -9,6 +9,8 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::notify::calls;
 use vrrpd_proto::vrrp::Notice;
 
+use super::Host;
+
 /// What a notify script does.
 #[derive(Clone, Debug)]
 pub struct ScriptBehavior {
@@ -106,9 +108,11 @@ impl NotifyScripts {
         self.resource_owner.take_if(|owner| *owner == host);
     }
 
-    /// Whether a script on `host` has stopped the service that `check` tests.
-    pub(super) fn has_stopped(&self, host: usize, check: &str) -> bool {
-        self.hosts.get(&host).is_some_and(|scripts| scripts.stopped_services.contains(check))
+    /// Whether `check` passes on `host`: no fault is injected, and no script has stopped the service that it tests.
+    pub(super) fn check_passes(&self, hosts: &[Host], host: usize, check: &str) -> bool {
+        let is_stopped =
+            self.hosts.get(&host).is_some_and(|scripts| scripts.stopped_services.contains(check));
+        !is_stopped && !hosts[host].failing.contains(check)
     }
 
     /// Whether the scripts pass on an exclusive resource, and `host` does not have it.

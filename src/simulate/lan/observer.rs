@@ -12,6 +12,9 @@ use super::{Host, Network, Packet};
 pub trait Observer {
     /// Called after a host has handled an event and its actions have been executed.
     fn observe(&mut self, step: &Step<'_>);
+
+    /// Called when the daemon of host number `host` exits after an orderly stop.
+    fn observe_exit(&mut self, _at: Instant, _host: usize, _hosts: &[Host]) {}
 }
 
 /// One simulation step: an event that a host has handled, with the resulting actions and address changes.

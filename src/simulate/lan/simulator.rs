@@ -2,7 +2,6 @@
 
 mod actions;
 mod faults;
-mod neighbors;
 mod probes;
 
 use std::collections::BTreeMap;
@@ -18,14 +17,16 @@ use vrrpd_proto::track::{Outcome, RunResult};
 
 use super::bfd::{BfdPacket, BfdPeers, pair_sessions, scope_of};
 use super::clients::Clients;
+use super::frame::Frame;
 use super::host::{Input, MAX_HOSTS};
+use super::neighbors::NeighborTraffic;
 use super::network::Flow;
 use super::notify_scripts::NotifyScripts;
 use super::queue::{Queue, Scheduled};
 use super::settle_time::longest_wait;
 use super::switch::Switch;
 use super::{
-    AgentBehavior, Cause, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random,
+    AgentBehavior, Cause, Client, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random,
     ScriptBehavior, Step,
 };
 
@@ -139,10 +140,37 @@ impl<W: Observer> Lan<W> {
         self.notify_scripts.define(program, behavior);
     }
 
+    /// Adds a client of `vip`. A host answers it only while the `checks` with these names pass there.
+    pub fn add_client(&mut self, vip: IpAddr, checks: Vec<String>) {
+        self.clients.add(vip, checks);
+    }
+
+    pub fn client(&self, vip: IpAddr) -> Option<&Client> {
+        self.clients.get(vip)
+    }
+
+    /// Makes the client of `vip` resolve it now, as a client without a neighbor cache entry does.
+    pub fn resolve(&mut self, vip: IpAddr) {
+        self.neighbor_traffic().resolve(vip);
+    }
+
+    fn neighbor_traffic(&mut self) -> NeighborTraffic<'_> {
+        NeighborTraffic {
+            now: self.now,
+            hosts: &self.hosts,
+            scripts: &self.notify_scripts,
+            switch: &mut self.switch,
+            clients: &mut self.clients,
+            network: &mut self.network,
+            random: &mut self.random,
+            queue: &mut self.queue,
+        }
+    }
+
     /// Runs the simulation until `end`.
     pub fn run_until(&mut self, end: Instant) {
         loop {
-            self.update_clients();
+            self.neighbor_traffic().update_clients();
             let timer = self.first_timer();
             // An event that arrives at the same instant as a timer is handled first.
             match (self.queue.next_time(), timer) {
@@ -204,10 +232,10 @@ impl<W: Observer> Lan<W> {
             Scheduled::Packet(interface, packet) => self.arrive(host, interface, &packet),
             Scheduled::Session(packet) => self.session_arrives(host, packet),
             Scheduled::Frame(frame) => self.frame_arrives(host, frame),
-            Scheduled::ClientRequest(vip) => self.reply_to_client(host, vip),
+            Scheduled::ClientRequest(vip) => self.neighbor_traffic().reply_to_client(host, vip),
             Scheduled::ClientReply(vip, source) => self.clients.receive_reply(vip, source),
             Scheduled::ClientAnnouncement(vip, source) => self.clients.receive_announcement(vip, source),
-            Scheduled::Resolution(vip) => self.resolve_if_due(vip),
+            Scheduled::Resolution(vip) => self.neighbor_traffic().resolve_if_due(vip),
             Scheduled::NotifyScript => self.advance_notify_scripts(host),
             Scheduled::Input(input) => self.deliver(host, input),
             Scheduled::EtcdRequest(query, worker, sent) => {
@@ -240,6 +268,14 @@ impl<W: Observer> Lan<W> {
                 self.receive(host, listen, packet);
             }
             index += 1;
+        }
+    }
+
+    /// Passes a frame to the kernel of `host`, and to the daemon if that watches the address.
+    fn frame_arrives(&mut self, host: usize, frame: Frame) {
+        self.neighbor_traffic().reply_to_host(host, frame);
+        if let Some(interface) = self.hosts[host].watching_interface(frame) {
+            self.deliver(host, Input::Claimed(interface, frame.message()));
         }
     }
 

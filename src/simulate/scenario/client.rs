@@ -3,19 +3,16 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
 
 use super::time::{Time, periods};
 use crate::lan::{Client, RequestOutcome, START_TIME};
 
 /// The periods in which a client got no answer. The time before its first answer does not count.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ClientReport {
-    /// The total length of the outages, or `None` if the client was never answered.
-    #[serde(rename = "unanswered_seconds")]
-    pub(super) unanswered: Option<Time>,
     pub(super) outages: Vec<Outage>,
-    #[serde(skip)]
     pub(super) first_answer: Option<Time>,
 }
 
@@ -55,22 +52,32 @@ impl ClientReport {
                 Some(_) => {}
             }
         }
-
-        if report.first_answer.is_some() {
-            let total: Duration = report.outages.iter().map(|outage| outage.length().0).sum();
-            report.unanswered = Some(Time(total));
-        }
         report
+    }
+
+    /// Returns the total length of the outages, or `None` if the client was never answered.
+    pub(super) fn unanswered(&self) -> Option<Time> {
+        let total: Duration = self.outages.iter().map(|outage| outage.length().0).sum();
+        self.first_answer.map(|_| Time(total))
     }
 
     /// Describes the total time without an answer, as a predicate of "the client".
     pub(super) fn summary(&self) -> String {
-        match (self.unanswered, self.first_answer) {
+        match (self.unanswered(), self.first_answer) {
             (Some(total), Some(first)) => {
                 format!("was unanswered for {total} in total after its first answer at {first}")
             }
             _ => "was never answered".to_owned(),
         }
+    }
+}
+
+impl Serialize for ClientReport {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("ClientReport", 2)?;
+        fields.serialize_field("unanswered_seconds", &self.unanswered())?;
+        fields.serialize_field("outages", &self.outages)?;
+        fields.end()
     }
 }
 

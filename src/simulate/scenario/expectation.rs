@@ -120,7 +120,7 @@ impl Expectation {
 
     fn evaluate_unanswered(&self, report: &Report, limit: Time) -> ExpectationResult {
         // A client that was never answered is worse than any outage.
-        let total = |vip: &Address| vip.client.unanswered.unwrap_or(Time(Duration::MAX));
+        let total = |vip: &Address| vip.client.unanswered().unwrap_or(Time(Duration::MAX));
         let Some(vip) = self.selected_vips(report).max_by_key(|vip| total(vip)) else {
             return self.result(false, "no VIP is configured".to_owned());
         };

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_proto::engine::{Action, Engine};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::Action;
 use vrrpd_proto::notify::command_lines;
 use vrrpd_proto::vrrp::State;
 
@@ -120,7 +121,8 @@ impl Record {
                 (HostState::Running | HostState::Paused | HostState::Off, _) => "off",
                 (HostState::WorkerDead, _) => "crashed",
                 (HostState::Suspended, _) => "frozen",
-                (HostState::Stopped, _) => "stopped",
+                // `observe_exit` has recorded it.
+                (HostState::Stopped, _) => continue,
             };
             self.record_node_state(at, node, host, state);
         }
@@ -161,10 +163,9 @@ impl Observer for Record {
         for address in step.added.iter().chain(step.removed) {
             self.record_owners(at, *address, step.hosts);
         }
-        // A stop that takes time ends in an event of the engine, after which no sample is taken.
-        let host = &step.hosts[step.host];
-        if host.is_stopping() && host.engine().is_some_and(Engine::is_finished) {
-            self.record_node_state(at, step.host, host, "stopped");
-        }
+    }
+
+    fn observe_exit(&mut self, at: Instant, host: usize, hosts: &[Host]) {
+        self.record_node_state(Time(at.since(START_TIME)), host, &hosts[host], "stopped");
     }
 }

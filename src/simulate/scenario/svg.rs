@@ -147,7 +147,7 @@ impl Picture<'_> {
     }
 
     fn client(&mut self, client: &ClientReport) {
-        let label = match client.unanswered {
+        let label = match client.unanswered() {
             Some(total) => format!("client: {total} unanswered"),
             None => "client: never answered".to_owned(),
         };

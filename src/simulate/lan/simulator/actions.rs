@@ -66,7 +66,7 @@ impl<W: Observer> Lan<W> {
                 self.remove_addresses(host, &statics.addresses);
             }
             Action::Script(id, script, ScriptAction::Run { .. }) => {
-                let passed = self.passes(host, &script.name);
+                let passed = self.notify_scripts.check_passes(&self.hosts, host, &script.name);
                 let ended = Input::CheckEnded(self.hosts[host].worker, *id, script.clone(), passed);
                 self.queue.push(self.now + SCRIPT_DURATION, host, Scheduled::Input(ended));
             }
@@ -82,7 +82,7 @@ impl<W: Observer> Lan<W> {
                 };
                 self.set_lifetimes(host, *id);
             }
-            Action::AnnounceReady(vip) => self.announce(host, vip, FrameKind::Ready, 1),
+            Action::AnnounceReady(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
             Action::Vrrp(id, action) => self.perform_vrrp(host, *id, action, notifications),
         }
     }
@@ -107,21 +107,16 @@ impl<W: Observer> Lan<W> {
             vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice) => self.notify(host, notice),
             vrrp::Action::Announce { addresses, repeat } => {
                 for vip in addresses.iter() {
-                    self.announce(host, vip, FrameKind::Announcement, *repeat);
+                    self.neighbor_traffic().announce(host, vip, FrameKind::Announcement, *repeat);
                 }
             }
-            vrrp::Action::Probe(probe) => self.send_probe(host, probe),
+            vrrp::Action::Probe(probe) => self.neighbor_traffic().send_probe(host, probe),
             vrrp::Action::DropRefusals(_)
             | vrrp::Action::StopDroppingRefusals
             | vrrp::Action::RecordTransition(_)
             | vrrp::Action::SaveReplayState(..)
             | vrrp::Action::Reject(_) => {}
         }
-    }
-
-    /// Whether a run of the check `name` on `host` passes now.
-    pub(super) fn passes(&self, host: usize, name: &str) -> bool {
-        !self.hosts[host].failing.contains(name) && !self.notify_scripts.has_stopped(host, name)
     }
 
     fn notify(&mut self, host: usize, notice: &Notice) {
@@ -169,7 +164,7 @@ impl<W: Observer> Lan<W> {
         let Some(port) = self.outgoing_port(from, sent) else { return };
         let segment = port.segment;
         if let Some(source) = port.station() {
-            self.learn(source, from);
+            self.neighbor_traffic().learn(source, from);
         }
 
         let (advert, endpoints) = (sent.advert.clone(), [sent.source, sent.destination]);

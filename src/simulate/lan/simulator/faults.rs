@@ -63,6 +63,7 @@ impl<W: Observer> Lan<W> {
         self.run_sessions(host, |sessions, now, out| sessions.end_removed(now, &[], out));
         self.hosts[host].sessions = None;
         self.hosts[host].state = HostState::Stopped;
+        self.observer.observe_exit(self.now, host, &self.hosts);
         if self.hosts[host].restart_pending {
             // A stopped host can always be started.
             let _ = self.start(host);

@@ -35,7 +35,7 @@ impl<W: Observer> Lan<W> {
         };
         self.queue.push(self.now + script.interval, host, Scheduled::Probe(worker, id));
         if node.state == HostState::Running {
-            let passed = self.passes(host, &script.name);
+            let passed = self.notify_scripts.check_passes(&self.hosts, host, &script.name);
             self.dispatch_input(host, Input::CheckEnded(worker, id, script, passed));
         }
     }

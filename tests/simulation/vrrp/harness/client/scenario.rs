@@ -7,11 +7,11 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
 use vrrpd_simulate::lan::{Error, Lan, Random, wire};
 
-use super::super::conf::{ms, secs};
+use super::super::conf::{ms, pick, secs};
 use super::super::handover::record::Record;
 use super::super::models::model;
 use super::loss::SingleLosses;
-use super::site::{CHECK, PENALTY_FILE, Site, pick};
+use super::site::{CHECK, PENALTY_FILE, Site};
 
 /// Longer than any election and any script, and than a new master's time without election calls.
 const QUIET_TIME: Duration = secs(45);
@@ -87,10 +87,10 @@ impl Scenario {
         let earlier = last.filter(|last| last.event != Event::Restart);
 
         // After one event the runs may be out of phase, and would then lose different packets in the next election.
-        let count = if site.loss > 0 { 1 } else { pick(&mut random, [1, 2, 2, 3]) };
+        let count = if site.loss > 0 { 1 } else { pick(&mut random, &[1, 2, 2, 3]) };
         let mut events = Vec::new();
         for _ in 0..count {
-            let longest_delay = pick(&mut random, [secs(1), secs(5)]);
+            let longest_delay = pick(&mut random, &[secs(1), secs(5)]);
             let NodeEvent { node, event } = NodeEvent::generate(&mut random, &site, last);
             last = Some(NodeEvent { node, event });
             events.push(TimedEvent { delay: random.up_to(longest_delay), node, event });
@@ -222,7 +222,7 @@ impl NodeEvent {
             return Self { node, event };
         }
         Self {
-            node: pick(random, [0, 0, 0, 1, 1, site.priorities.len() - 1]),
+            node: pick(random, &[0, 0, 0, 1, 1, site.priorities.len() - 1]),
             event: Event::generate(random),
         }
     }
@@ -234,7 +234,7 @@ impl Event {
     }
 
     fn generate(random: &mut Random) -> Self {
-        let penalty = Self::Penalty(pick(random, [1, 10, 60]));
+        let penalty = Self::Penalty(pick(random, &[1, 10, 60]));
         let events = [
             Self::Stop,
             Self::StopWithService,
@@ -248,7 +248,7 @@ impl Event {
             Self::LinkDown,
             Self::Resolve,
         ];
-        pick(random, events)
+        pick(random, &events)
     }
 
     /// Returns the event that undoes this one.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_simulate::lan::{Lan, Observer, Random, ScriptBehavior, ScriptEffect};
 
-use super::super::conf::ms;
+use super::super::conf::{ms, pick};
 use super::super::models::address;
 
 /// The name of the check, which also identifies the service.
@@ -54,20 +54,20 @@ impl Site {
 
     pub(crate) fn generate(random: &mut Random) -> Self {
         let (priorities, weight) =
-            pick(random, [([150, 100, 50], -120), ([101, 100, 99], 3), ([254, 253, 252], -10)]);
+            pick(random, &[([150, 100, 50], -120), ([101, 100, 99], 3), ([254, 253, 252], -10)]);
         let lines = [
-            pick(random, ["", "", "nopreempt", "preempt_delay 3"]),
-            pick(random, ["", "", "use_vmac"]),
-            pick(random, ["", "", "", "higher_prio_send_advert"]),
+            pick(random, &["", "", "nopreempt", "preempt_delay 3"]),
+            pick(random, &["", "", "use_vmac"]),
+            pick(random, &["", "", "", "higher_prio_send_advert"]),
         ];
         let mut site = Self {
-            priorities: priorities[..pick(random, [2, 3])].to_vec(),
+            priorities: priorities[..pick(random, &[2, 3])].to_vec(),
             is_grouped: random.chance(500),
-            interval: pick(random, [ms(1_000), ms(1_000), ms(200)]),
+            interval: pick(random, &[ms(1_000), ms(1_000), ms(200)]),
             lines: lines.into_iter().filter(|line| !line.is_empty()).collect(),
-            weight: pick(random, [0, weight, weight]),
+            weight: pick(random, &[0, weight, weight]),
             scripts: Scripts::None,
-            loss: pick(random, [0, 0, 50, 300]),
+            loss: pick(random, &[0, 0, 50, 300]),
         };
 
         match random.below(4) {
@@ -152,8 +152,4 @@ impl Site {
             }
         }
     }
-}
-
-pub(super) fn pick<T: Copy, const N: usize>(random: &mut Random, choices: [T; N]) -> T {
-    choices[random.below(N)]
 }

@@ -81,8 +81,8 @@ impl Observer for Record {
         }
         for action in step.actions {
             self.actions.extend(describe(action));
-            if let Action::Vrrp(_, vrrp::Action::Send(sent)) = action
-                && sent.advert.priority == WirePriority::Release
+            if let Action::Vrrp(_, advert @ vrrp::Action::Send(sent)) = action
+                && advert.is_release()
             {
                 self.releases.push(Release { at: step.at, vrid: sent.advert.vrid.get() });
             }

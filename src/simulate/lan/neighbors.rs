@@ -2,30 +2,33 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::IfIndex;
+use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::vrrp::{AddressProbe, Announcement};
 
-use super::Lan;
-use crate::lan::clients::{RequestPath, Resolution};
-use crate::lan::frame::{Frame, FrameKind};
-use crate::lan::host::{Input, Port};
-use crate::lan::network::Flow;
-use crate::lan::queue::Scheduled;
-use crate::lan::switch::Station;
-use crate::lan::{Client, Observer};
+use super::clients::{Clients, RequestPath, Resolution};
+use super::frame::{Frame, FrameKind};
+use super::host::Port;
+use super::network::Flow;
+use super::notify_scripts::NotifyScripts;
+use super::queue::{Queue, Scheduled};
+use super::switch::{Station, Switch};
+use super::{Host, Network, Random};
 
-impl<W: Observer> Lan<W> {
-    /// Adds a client of `vip`. A host answers it only while the `checks` with these names pass there.
-    pub fn add_client(&mut self, vip: IpAddr, checks: Vec<String>) {
-        self.clients.add(vip, checks);
-    }
+/// The switch and the clients, with what carries their frames at one instant.
+pub(super) struct NeighborTraffic<'a> {
+    pub(super) now: Instant,
+    pub(super) hosts: &'a [Host],
+    pub(super) scripts: &'a NotifyScripts,
+    pub(super) switch: &'a mut Switch,
+    pub(super) clients: &'a mut Clients,
+    pub(super) network: &'a mut Network,
+    pub(super) random: &'a mut Random,
+    pub(super) queue: &'a mut Queue,
+}
 
-    pub fn client(&self, vip: IpAddr) -> Option<&Client> {
-        self.clients.get(vip)
-    }
-
-    /// Makes the client of `vip` resolve it now, as a client without a neighbor cache entry does.
-    pub fn resolve(&mut self, vip: IpAddr) {
+impl NeighborTraffic<'_> {
+    /// Broadcasts the request of the client of `vip` for its MAC address.
+    pub(super) fn resolve(&mut self, vip: IpAddr) {
         let Some(client) = self.clients.get_mut(vip) else { return };
         client.begin_resolution(self.now);
         for host in 0..self.hosts.len() {
@@ -35,7 +38,7 @@ impl<W: Observer> Lan<W> {
 
     /// Records what the clients see after the changes so far. Must be called before the time advances.
     pub(super) fn update_clients(&mut self) {
-        let path = RequestPath { switch: &self.switch, hosts: &self.hosts, scripts: &self.notify_scripts };
+        let path = RequestPath { switch: self.switch, hosts: self.hosts, scripts: self.scripts };
         for Resolution { at, vip } in self.clients.update(self.now, &path) {
             self.queue.push(at, 0, Scheduled::Resolution(vip));
         }
@@ -105,19 +108,16 @@ impl<W: Observer> Lan<W> {
     /// Schedules the `arrival` of the first of `copies` frames that is not lost. A daemon discards the others.
     fn transmit_once(&mut self, flow: Flow, copies: u32, host: usize, arrival: Scheduled) {
         for _ in 0..copies {
-            if let [Some(delay), _] = self.network.transit_times(flow, &mut self.random) {
+            if let [Some(delay), _] = self.network.transit_times(flow, self.random) {
                 return self.queue.push(self.now + delay, host, arrival);
             }
         }
     }
 
-    /// Passes a frame to the kernel of `host`, which may reply, and to the daemon if that watches the address.
-    pub(super) fn frame_arrives(&mut self, host: usize, frame: Frame) {
+    /// Passes a frame to the kernel of `host`, which may reply.
+    pub(super) fn reply_to_host(&mut self, host: usize, frame: Frame) {
         if let Some(reply) = self.hosts[host].reply_to(frame) {
             self.send_frame(host, reply, 1);
-        }
-        if let Some(interface) = self.hosts[host].watching_interface(frame) {
-            self.deliver(host, Input::Claimed(interface, frame.message()));
         }
     }
 }
