@@ -590,14 +590,9 @@ impl Engine {
         for name in self.host.interfaces_mut().insert(link).iter() {
             self.on_interface_change(now, name, out);
         }
-        // The kernel drops the routes of a link that goes down, even if a delay hides the change from the instances.
+        // The kernel drops the IPv6 addresses of a link that goes down, even if a delay hides the change from the instances.
         if came_up {
             self.host.statics().restore_on(index, out);
-            for slot in self.elections.instances().slots() {
-                self.run_instance(now, slot, out, |instance, out| {
-                    instance.vips().restore_routing(index, out)
-                });
-            }
         }
     }
 

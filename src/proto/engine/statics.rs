@@ -57,14 +57,12 @@ impl StaticResources {
         push(Action::RemoveStatics, std::mem::take(&mut self.held), out);
     }
 
-    /// Restores the tracked static addresses and routes of an interface that came up. The kernel dropped them
-    /// when it went down, mostly without a notification.
+    /// Restores the tracked static addresses of an interface that came up. The system layer restores the routes, because
+    /// it knows which of them an operator has replaced.
     pub(super) fn restore_on(&self, interface: IfIndex, out: &mut Vec<Action>) {
         let here = |held: &&InterfaceAddress| held.interface == interface && !held.address.no_track;
-        let was_dropped = |routing: &&Routing| routing.may_depend_on(interface) && routing.is_tracked();
         let addresses = self.held.addresses.iter().filter(here).cloned().collect();
-        let routing = self.held.routing.iter().filter(was_dropped).cloned().collect();
-        push(Action::AddStatics, HeldResources { addresses, routing }, out);
+        push(Action::AddStatics, HeldResources { addresses, routing: Arc::default() }, out);
     }
 
     /// Restores a static address that another program deleted, unless it has `no_track`.
@@ -75,12 +73,13 @@ impl StaticResources {
         }
     }
 
-    /// Adds the deleted address `lost` again if it is a static address, and returns whether it is one. Static routes
-    /// are restored too, because the kernel removes a route along with its source address.
+    /// Adds the deleted address `lost` again if it is a static address, and returns whether it is one.
     pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
         let Some(held) = self.static_address(lost) else { return false };
-        let routing = self.held.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect();
-        out.push(Action::AddStatics(HeldResources { addresses: Arc::new([held.clone()]), routing }));
+        out.push(Action::AddStatics(HeldResources {
+            addresses: Arc::new([held.clone()]),
+            routing: Arc::default(),
+        }));
         true
     }
 

@@ -77,9 +77,7 @@ fn lost(last: u8) -> Event<'static> {
 #[test]
 fn deleted_entry_is_restored_unless_it_has_no_track() {
     let mut engine = started();
-    let with_its_routes =
-        ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16", "+rule 5: from all"];
-    assert_eq!(handle(&mut engine, lost(1)), with_its_routes);
+    assert_eq!(handle(&mut engine, lost(1)), ["+10.0.0.1"]);
     assert_eq!(handle(&mut engine, lost(2)), Vec::<String>::new());
     assert_eq!(handle(&mut engine, lost(3)), Vec::<String>::new());
     let rule = Routing::Rule(Box::new(statics().rules.remove(0)));
@@ -89,16 +87,11 @@ fn deleted_entry_is_restored_unless_it_has_no_track() {
 }
 
 #[test]
-fn entries_are_restored_when_their_interface_comes_up() {
+fn addresses_are_restored_when_their_interface_comes_up() {
     let mut engine = started();
     assert_eq!(handle(&mut engine, link(3, "eth1", false)), Vec::<String>::new());
-    let with_it = ["+10.0.0.1", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16"];
-    assert_eq!(handle(&mut engine, link(3, "eth1", true)), with_it);
-    assert_eq!(
-        handle(&mut engine, link(4, "eth2", true)),
-        ["+route 10.2.0.0/16"],
-        "a route without `dev` may use any interface"
-    );
+    assert_eq!(handle(&mut engine, link(3, "eth1", true)), ["+10.0.0.1"]);
+    assert_eq!(handle(&mut engine, link(4, "eth2", true)), Vec::<String>::new());
 }
 
 #[test]

@@ -71,19 +71,6 @@ impl Routing {
             Self::Rule(rule) => !rule.no_track,
         }
     }
-
-    /// Whether this route may have been deleted by the kernel when `interface` went down. That applies to routes that
-    /// use `interface` or name no interface, and never to routing rules.
-    pub fn may_depend_on(&self, interface: IfIndex) -> bool {
-        match self {
-            Self::Route(resolved) => {
-                let named = [resolved.interface].into_iter().chain(resolved.hops.iter().copied());
-                let mut named = named.flatten().peekable();
-                named.peek().is_none() || named.any(|index| index == interface)
-            }
-            Self::Rule(_) => false,
-        }
-    }
 }
 
 impl fmt::Display for Routing {

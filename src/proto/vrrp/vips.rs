@@ -63,13 +63,6 @@ impl<'a> Vips<'a> {
         self.held.map_or(&[], |path| &path.monitored)
     }
 
-    /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly
-    /// without a notification.
-    pub fn restore_routing(self, interface: IfIndex, out: &mut Vec<Action>) {
-        let lost = self.held_routing().iter().filter(|routing| routing.may_depend_on(interface));
-        add_routing(&lost.cloned().collect(), out);
-    }
-
     /// Adds a master's `routes` again after a reload, unless the instance has left MASTER meanwhile. Routes
     /// that still exist are not changed.
     pub fn restore_routes(self, routes: &Arc<[Routing]>, out: &mut Vec<Action>) {

@@ -233,6 +233,14 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "it looks after them in a track group only",
     ),
     (
+        "link_and_address_changes_do_not_undo_what_an_operator_did_to_a_route",
+        "a route without `dev` is not looked after",
+    ),
+    (
+        "a_dropped_route_returns_beside_the_host_s_own_and_after_its_replacement",
+        "a route without `dev` is not looked after",
+    ),
+    (
         "a_route_that_the_kernel_dropped_with_a_link_comes_back_with_it",
         "a route without `dev` is not looked after",
     ),

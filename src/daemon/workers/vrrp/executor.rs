@@ -203,7 +203,7 @@ impl Executor {
         }
     }
 
-    /// Handles a link or address event. The kernel may have removed routes along with an address.
+    /// Handles a link or address event. The kernel may have removed routes along with an address or a link.
     pub(super) fn handle_link_event(&mut self, event: &LinkChange, model: &Model) {
         let change = match event {
             LinkChange::LinkGone(gone) => {
@@ -222,7 +222,10 @@ impl Executor {
                 if model.promoted().any(|name| *name == link.name) {
                     self.own_interfaces.promote_secondaries(&link.name);
                 }
-                return;
+                if !link.up {
+                    return;
+                }
+                AddressChange::InterfaceUp(link.index)
             }
         };
         self.routing.record_foreign_address_change(kernel::now(), change);

@@ -32,6 +32,12 @@ pub(super) struct RouteKey {
     metric: u32,
 }
 
+impl RouteKey {
+    pub(super) fn table(self) -> u32 {
+        self.table
+    }
+}
+
 /// The message that adds a route.
 pub(super) fn to_add(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     let route = &placed.route;

@@ -3,11 +3,13 @@
 
 use std::collections::HashMap;
 
+use netlink_packet_route::route::RouteMessage;
 use vrrpd_host::netlink::RouteNetlinkMessage::{self, DelRoute, DelRule, NewRoute, NewRule};
 use vrrpd_model::config::Route;
-use vrrpd_proto::vrrp::Routing;
+use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 
 use super::removed_addresses::RemovedAddresses;
+use super::watch::is_watched;
 use crate::kernel::owners::{OwnerId, Owners};
 use crate::kernel::route::{self, RouteKey};
 use crate::kernel::rule::{self, RuleKey};
@@ -37,6 +39,8 @@ struct Entry {
     owners: Owners,
     /// The route or rule was found in the netlink dump that is being processed.
     seen: bool,
+    /// Another program has put its own route in place of this one, as an operator does to bypass a dead gateway.
+    is_replaced: bool,
 }
 
 /// The result of one owner releasing a route or rule.
@@ -58,8 +62,9 @@ impl Installed {
         if index == entries.len() {
             self.numbered += 1;
             let (number, routing, owners) = (self.numbered, routing.clone(), Owners::default());
-            entries.push(Entry { number, routing, owners, seen: false });
+            entries.push(Entry { number, routing, owners, seen: false, is_replaced: false });
         }
+        entries[index].is_replaced = false;
         entries[index].owners.insert(owner);
     }
 
@@ -104,6 +109,30 @@ impl Installed {
         gone
     }
 
+    /// Marks the routes that another program's `replacement` has displaced. Of several routes with one key, the kernel
+    /// replaces only one, so `is_missing` must look each up in the given table.
+    pub(super) fn mark_replaced(
+        &mut self,
+        replacement: &RouteMessage,
+        mut is_missing: impl FnMut(&InterfaceRoute, u32) -> bool,
+    ) {
+        let Some(key) = route::key_of(replacement) else { return };
+        for entry in self.by_key.get_mut(&Key::Route(key)).into_iter().flatten() {
+            if let Routing::Route(placed) = &entry.routing {
+                entry.is_replaced = is_missing(placed, key.table());
+            }
+        }
+    }
+
+    /// Whether another program has replaced this route.
+    pub(super) fn is_replaced(&self, key: Key, routing: &Routing) -> bool {
+        self.by_key
+            .get(&key)
+            .into_iter()
+            .flatten()
+            .any(|entry| entry.is_replaced && entry.routing == *routing)
+    }
+
     /// Marks the installed routes or rules that match a message of a netlink dump as seen.
     pub(super) fn mark_seen(&mut self, message: &RouteNetlinkMessage) {
         let Some(entries) = key_of(message).and_then(|key| self.by_key.get_mut(&key)) else { return };
@@ -121,7 +150,9 @@ impl Installed {
         };
         let mut gone = Vec::new();
         self.by_key.retain(|_, entries| {
-            gone.extend(entries.extract_if(.., |entry| !entry.seen && is_read(&entry.routing)));
+            gone.extend(
+                entries.extract_if(.., |entry| !entry.seen && !entry.is_replaced && is_read(&entry.routing)),
+            );
             for entry in entries.iter_mut() {
                 entry.seen = false;
             }
@@ -130,11 +161,13 @@ impl Installed {
         gone.into_iter().map(|entry| entry.routing).collect()
     }
 
-    /// Returns the routes that the kernel may have dropped, once per owner and in installation order.
+    /// Returns the routes that the kernel may have dropped, once per owner and in installation order. A route that is not
+    /// watched is left out, because an operator may have deleted it.
     pub(super) fn routes_affected_by(&self, removed: &RemovedAddresses) -> Vec<(OwnerId, Routing)> {
         let mut affected = Vec::new();
         for entry in self.by_key.values().flatten() {
             if let Routing::Route(placed) = &entry.routing
+                && is_watched(&placed.route)
                 && removed.may_affect(placed)
             {
                 affected.push(entry);

@@ -22,15 +22,8 @@ const DUMMY_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
 
 /// Whether the kernel forwards by this route, with its configured source address. A route may exist without being
 /// selected, as behind a lower metric or a policy rule.
-fn is_selected(requests: &mut Requests, placed: &InterfaceRoute, table: u32) -> bool {
+pub(super) fn is_selected(requests: &mut Requests, placed: &InterfaceRoute, table: u32) -> bool {
     selected(requests, placed, table).is_some_and(|found| is_identical(&found, placed))
-}
-
-/// Whether the kernel forwards by this route, or by another program's route with the same key, as after
-/// `ip route replace`.
-pub(super) fn is_selected_or_replaced(requests: &mut Requests, placed: &InterfaceRoute, table: u32) -> bool {
-    let Some(found) = selected(requests, placed, table) else { return false };
-    is_identical(&found, placed) || u8::from(found.header.protocol) != placed.route.protocol
 }
 
 fn is_identical(found: &RouteMessage, placed: &InterfaceRoute) -> bool {

@@ -10,7 +10,7 @@ use vrrpd_proto::vrrp::InterfaceRoute;
 #[derive(Debug, Default)]
 pub(super) struct RemovedAddresses {
     addresses: HashSet<IpAddr>,
-    /// The interfaces that have lost an address or no longer exist.
+    /// The interfaces that have lost an address, may have been down, or no longer exist.
     interfaces: HashSet<IfIndex>,
 }
 

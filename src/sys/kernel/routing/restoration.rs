@@ -1,5 +1,5 @@
-//! Schedules the restoration of routes that the kernel drops, mostly without a notification, when an address is removed: routes
-//! with that source address, and routes through an interface that has no address left.
+//! Schedules the restoration of routes that the kernel drops, mostly without a notification, when an address is removed or
+//! a link goes down: routes with that source address, and routes through an interface that is down or has no address left.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -24,6 +24,8 @@ pub enum AddressChange {
     Removed(IfIndex, IpAddr),
     /// An interface was removed with all its routes.
     InterfaceRemoved(IfIndex),
+    /// An interface is up, and may have lost its routes while it was down.
+    InterfaceUp(IfIndex),
     /// An address was added, so a gateway may have become reachable.
     Added,
 }
@@ -64,7 +66,9 @@ impl Restoration {
     pub(super) fn schedule(&mut self, at: Instant, change: AddressChange) {
         match change {
             AddressChange::Removed(interface, address) => self.removed.record_address(interface, address),
-            AddressChange::InterfaceRemoved(interface) => self.removed.record_interface(interface),
+            AddressChange::InterfaceRemoved(interface) | AddressChange::InterfaceUp(interface) => {
+                self.removed.record_interface(interface)
+            }
             AddressChange::Added => {}
         }
         self.at = Some(self.at.map_or(at, |earlier| earlier.min(at)));
@@ -87,8 +91,8 @@ impl Restoration {
     pub(super) fn log_dropped(&mut self, now: Instant, route: &Routing) {
         if let Some(left_out) = self.log.admit(now, &()) {
             info!(
-                "{route} disappeared when an address was removed; restoring the routes that are still \
-                 reachable{left_out}"
+                "{route} disappeared when an address was removed or a link went down; restoring the routes that are \
+                 still reachable{left_out}"
             );
         }
     }

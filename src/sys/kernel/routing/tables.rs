@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 
-use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REPLACE};
+use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
 use netlink_packet_route::link::{InfoData, InfoVrf, LinkInfo, LinkMessage};
 use netlink_packet_route::route::RouteMessage;
 use nix::errno::Errno;
@@ -196,7 +196,7 @@ impl RoutingTables {
     }
 
     /// Retries rejected routes and rules that are still wanted, since a gateway may have become reachable.
-    /// Also restores routes that the kernel dropped with an address.
+    /// Also restores routes that the kernel dropped with an address or a link.
     pub fn retry(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
         self.restore_missing(now, &is_wanted);
         if self.retries.deadline().is_none_or(|at| now < at) {
@@ -303,12 +303,25 @@ impl RoutingTables {
         self.table(placed).is_ok_and(|table| lookup::exists(&mut self.requests, placed, table))
     }
 
-    /// Whether an installed route must not be added again. The kernel keeps some routes that it would not accept again,
-    /// such as one with a next hop that is down, and an operator may have replaced a route to bypass a dead gateway.
-    fn is_selected_or_replaced(&mut self, routing: &Routing) -> bool {
-        let Routing::Route(placed) = routing else { return false };
-        let Ok(table) = self.table(placed) else { return false };
-        lookup::is_selected_or_replaced(&mut self.requests, placed, table)
+    /// Whether an installed route may be missing. The kernel keeps some routes that it would not accept again, such as one
+    /// with a next hop that is down.
+    fn may_be_missing(&mut self, routing: &Routing) -> bool {
+        let Routing::Route(placed) = routing else { return true };
+        let Ok(table) = self.table(placed) else { return true };
+        !lookup::is_selected(&mut self.requests, placed, table)
+    }
+
+    fn is_replaced(&mut self, routing: &Routing) -> bool {
+        self.key(routing).is_some_and(|key| self.installed.is_replaced(key, routing))
+    }
+
+    /// Restores a route that another program has replaced, but only if the replacement is gone too.
+    fn restore_if_vacant(&mut self, owner: OwnerId, routing: &Routing) {
+        if let Ok((addition, _)) = self.addition(routing)
+            && self.requests.perform_one(addition, NLM_F_CREATE | NLM_F_EXCL).is_ok()
+        {
+            self.record_installed(routing, owner);
+        }
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<Request, RoutingError> {
@@ -431,8 +444,14 @@ impl RoutingTables {
             self.enqueue_rejected(now);
             self.restoration.enqueue(self.installed.routes_affected_by(&removed), true);
         }
-        let mut batch = self.restoration.next_batch(is_wanted);
-        batch.retain(|missing| !(missing.was_installed && self.is_selected_or_replaced(&missing.routing)));
+        let mut batch = Vec::new();
+        for missing in self.restoration.next_batch(is_wanted) {
+            if self.is_replaced(&missing.routing) {
+                self.restore_if_vacant(missing.owner, &missing.routing);
+            } else if !missing.was_installed || self.may_be_missing(&missing.routing) {
+                batch.push(missing);
+            }
+        }
 
         let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
         let Additions { adopted, failed } = self.try_add(now, &wanted, |index| batch[index].owner);

@@ -1,9 +1,9 @@
-//! Detects routes and rules that another process has removed.
+//! Detects routes and rules that another process has removed or replaced.
 
 use std::collections::VecDeque;
 use std::io;
 
-use netlink_packet_core::NetlinkPayload;
+use netlink_packet_core::{NLM_F_REPLACE, NetlinkPayload};
 use netlink_packet_route::AddressFamily;
 use socket2::SockFilter;
 use vrrpd_host::netlink::RouteNetlinkMessage;
@@ -12,7 +12,10 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
 use super::installed::Installed;
-use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_BYTE, LOAD_HALF_WORD, LOAD_WORD, PASS, operation, step};
+use super::lookup;
+use crate::kernel::bpf::{
+    DROP, IF_ANY_BIT, IF_EQUAL, LOAD_BYTE, LOAD_HALF_WORD, LOAD_WORD, PASS, operation, pass_any_of, step,
+};
 use crate::kernel::netlink::{HEADER, Notification, Requests, Resync, Subscription, parse, raw_messages};
 use crate::kernel::network_manager::NetworkManagers;
 use crate::kernel::{route, rule};
@@ -26,9 +29,19 @@ const GROUPS: u32 = libc::RTMGRP_IPV4_ROUTE.cast_unsigned()
 
 /// Offset of the routing protocol in a netlink route message.
 const PROTOCOL: u32 = HEADER as u32 + 5;
-/// Offsets of the message type and of the port of its originator in a netlink header.
+/// Offsets of the message type, the flags and the port of its originator in a netlink header.
 const MESSAGE_TYPE: u32 = 4;
+const FLAGS: u32 = 6;
 const PORT: u32 = 12;
+
+/// The protocols of the routes that are watched: those of `ip route`, of network managers and of keepalived. The updates
+/// of a routing daemon would overflow the socket, and each overflow requires a dump.
+const PROTOCOLS: [u8; 3] = [libc::RTPROT_BOOT, libc::RTPROT_STATIC, Route::KEEPALIVED];
+
+/// Whether the deletion of this route is noticed.
+pub(super) fn is_watched(route: &Route) -> bool {
+    PROTOCOLS.contains(&route.protocol)
+}
 
 /// A tracked route or rule that another process has removed.
 #[derive(Debug)]
@@ -66,7 +79,7 @@ impl Watch {
             self.subscription = None;
         } else if self.subscription.is_none() {
             let subscription = Subscription::new(GROUPS)?;
-            subscription.attach_filter(&removals_by_others(self.own_port))?;
+            subscription.attach_filter(&changes_by_others(self.own_port))?;
             self.subscription = Some(subscription);
             self.set_receive_buffer(self.buffer_size);
         }
@@ -104,9 +117,12 @@ impl Watch {
                 Ok(Notification::Datagram(datagram)) => {
                     for message in raw_messages(datagram).filter_map(parse) {
                         let port = message.header.port_number;
-                        if let NetlinkPayload::InnerMessage(payload) = message.payload
-                            && !(port == 0 && is_side_effect(&payload))
-                        {
+                        let NetlinkPayload::InnerMessage(payload) = message.payload else { continue };
+                        if let RouteNetlinkMessage::NewRoute(replacement) = &payload {
+                            installed.mark_replaced(replacement, |placed, table| {
+                                !lookup::exists(requests, placed, table)
+                            });
+                        } else if !(port == 0 && is_side_effect(&payload)) {
                             for routing in installed.take(&payload).into_iter().filter(Routing::is_tracked) {
                                 let by_manager = self.managers.have_removed(Some(port), None);
                                 self.gone.push_back(RemovedRouting { routing, by_manager });
@@ -175,19 +191,25 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
     Ok(installed.take_unseen())
 }
 
-/// Returns a socket filter for the notifications that another process has removed a rule, or a route with keepalived's
-/// protocol. The updates of a routing daemon would otherwise overflow the socket, and each overflow requires a dump.
-fn removals_by_others(own_port: u32) -> [SockFilter; 9] {
+/// Returns a socket filter for the notifications that another process has removed a rule, or has removed or replaced a
+/// route with one of [`PROTOCOLS`].
+fn changes_by_others(own_port: u32) -> Vec<SockFilter> {
     // BPF loads in network byte order, and netlink uses the host's.
-    [
+    let mut filter = vec![
         step(LOAD_WORD, PORT),
-        operation(IF_EQUAL, 6, 0, own_port.to_be()),
-        step(LOAD_HALF_WORD, MESSAGE_TYPE),
-        operation(IF_EQUAL, 3, 0, libc::RTM_DELRULE.to_be().into()),
-        operation(IF_EQUAL, 0, 3, libc::RTM_DELROUTE.to_be().into()),
-        step(LOAD_BYTE, PROTOCOL),
-        operation(IF_EQUAL, 0, 1, Route::KEEPALIVED.into()),
-        PASS,
+        operation(IF_EQUAL, 0, 1, own_port.to_be()),
         DROP,
-    ]
+        step(LOAD_HALF_WORD, MESSAGE_TYPE),
+        operation(IF_EQUAL, 0, 1, libc::RTM_DELRULE.to_be().into()),
+        PASS,
+        operation(IF_EQUAL, 4, 0, libc::RTM_DELROUTE.to_be().into()),
+        operation(IF_EQUAL, 0, 2, libc::RTM_NEWROUTE.to_be().into()),
+        step(LOAD_HALF_WORD, FLAGS),
+        operation(IF_ANY_BIT, 1, 0, NLM_F_REPLACE.to_be().into()),
+        DROP,
+        step(LOAD_BYTE, PROTOCOL),
+    ];
+    filter.extend(pass_any_of(PROTOCOLS.map(u32::from).into(), PROTOCOLS.len()));
+    filter.push(DROP);
+    filter
 }

@@ -369,6 +369,79 @@ fn a_route_that_the_kernel_dropped_with_a_link_comes_back_with_it() {
     });
 }
 
+/// Starts and stops a container, and restores a route that shows when the daemon has reacted to both.
+fn run_container(lab: &Lab, host: &Host) {
+    for arguments in [
+        "link add veth0 type veth peer name veth1",
+        "link set veth0 up",
+        "link set veth1 up",
+        "link del veth0",
+        "address add 192.0.2.77/32 dev eth0",
+        "address del 192.0.2.77/32 dev eth0",
+        "link set eth1 down",
+        "link set eth1 up",
+    ] {
+        host.ip(arguments);
+    }
+    lab.wait(SOON, "the route of eth1 is restored", || has_routing(host, "10.99.0.0/16"));
+}
+
+#[test]
+fn link_and_address_changes_do_not_undo_what_an_operator_did_to_a_route() {
+    fails_in_keepalived("link_and_address_changes_do_not_undo_what_an_operator_did_to_a_route", || {
+        let (lab, host) = lab();
+        host.ip("address add 2001:db8:6::1/64 dev eth0 nodad");
+        let statics =
+            "static_routes {\n10.2.0.0/16 via 192.0.2.9\n10.3.0.0/16 via 192.0.2.9 dev eth0 table 7\n}";
+        let routes = [
+            "default via 192.0.2.9",
+            "10.1.0.0/16 via 192.0.2.9 table 7",
+            "2001:db8:1::/48 via 2001:db8:6::9",
+            "2001:db8:2::/48 via 2001:db8:6::9 table 1000",
+            "10.4.0.0/16 via 192.0.2.9 no_track",
+            "10.5.0.0/16 via 192.0.2.9 no_track protocol static",
+            "10.6.0.0/16 via 192.0.2.9 no_track protocol 112",
+            "10.99.0.0/16 via 198.51.100.9",
+        ];
+        let node = start_master(&lab, &host, &configuration(statics, &routes, &[]));
+        lab.wait(SOON, "all routes", || routing(&host).len() == routes.len() + 2);
+        for change in [
+            "replace default via 192.0.2.8",
+            "replace 10.1.0.0/16 via 192.0.2.8 table 7",
+            "replace 10.2.0.0/16 via 192.0.2.8",
+            "replace 10.3.0.0/16 via 192.0.2.8 table 7 protocol static",
+            "replace 2001:db8:1::/48 via 2001:db8:6::8",
+            "replace 2001:db8:2::/48 via 2001:db8:6::8 table 1000",
+            "del 10.4.0.0/16",
+            "del 10.5.0.0/16",
+            "del 10.6.0.0/16",
+        ] {
+            host.ip(&format!("route {change}"));
+        }
+        let changed = routing(&host);
+
+        run_container(&lab, &host);
+        lab.assert_holds(SPAN, "the routes stay as changed", || routing(&host) == changed);
+        node.assert_logged("Entering MASTER STATE", 1);
+    });
+}
+
+#[test]
+fn a_dropped_route_returns_beside_the_host_s_own_and_after_its_replacement() {
+    fails_in_keepalived("a_dropped_route_returns_beside_the_host_s_own_and_after_its_replacement", || {
+        let (lab, host) = lab();
+        host.ip("route add default via 192.0.2.9");
+        let routes = ["default via 198.51.100.9", "10.99.0.0/16 via 198.51.100.9"];
+        let _node = start_master(&lab, &host, &configuration("", &routes, &[]));
+        lab.wait(SOON, "all routes", || routing(&host).len() == 3);
+        let configured = routing(&host);
+        host.ip("route replace 10.99.0.0/16 via 198.51.100.8");
+
+        run_container(&lab, &host);
+        lab.wait(SOON, "the configured routes", || routing(&host) == configured);
+    });
+}
+
 #[test]
 fn a_route_that_a_reload_changes_is_never_missing() {
     fails_in_keepalived("a_route_that_a_reload_changes_is_never_missing", || {

@@ -90,7 +90,7 @@ fn routes_are_restored_when_the_host_replaces_the_address_of_a_link() {
             (node.count_log("Entering BACKUP STATE"), node.count_log("Entering MASTER STATE")),
             (1, 1)
         );
-        node.assert_logged("disappeared when an address was removed; restoring", 1);
+        node.assert_logged("disappeared when an address was removed or a link went down; restoring", 1);
     });
 }
 
