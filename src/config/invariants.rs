@@ -125,7 +125,11 @@ fn assert_sound(model: &Model) {
     assert_eq!(names.len(), model.instances.len());
     for instance in &model.instances {
         assert!(instance.addresses.iter().all(|address| address.prefix.family() == instance.family));
-        assert!(instance.addresses.len() <= 255, "{} addresses", instance.addresses.len());
+        assert!(
+            instance.addresses.len() + instance.repeated.len() <= 255,
+            "{} addresses",
+            instance.addresses.len()
+        );
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) enum AuthType {
 #[derive(Debug, Default)]
 pub(crate) struct SeenAddresses {
     pub(crate) peers: FxHashSet<IpAddr>,
-    /// Addresses of `virtual_ipaddress`, which may not be listed twice even on two interfaces.
+    /// Addresses of `virtual_ipaddress`, on any interface.
     pub(crate) addresses: FxHashSet<IpAddr>,
     /// Addresses of `virtual_ipaddress` with their interfaces.
     pub(crate) on_interfaces: FxHashSet<(IpAddr, Option<IfName>)>,
@@ -67,6 +67,8 @@ pub(crate) struct InstanceDraft {
     pub(crate) receive_buffer: Option<u32>,
     pub(crate) addresses: Vec<Located<VirtualAddress>>,
     pub(crate) excluded: Vec<Located<VirtualAddress>>,
+    /// The entries of `virtual_ipaddress` that repeat an earlier one.
+    pub(crate) repeated: Vec<IpAddr>,
     pub(crate) listed: Option<Box<SeenAddresses>>,
     pub(crate) routes: Vec<Route>,
     pub(crate) rules: Vec<Rule>,

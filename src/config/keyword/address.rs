@@ -15,8 +15,10 @@ use crate::text::{Position, Word};
 /// Longest interface label in bytes (`IFNAMSIZ` without its NUL).
 const MAX_LABEL_LEN: usize = 15;
 
-/// Parses an entry of `virtual_ipaddress`. The address must have the instance's family and must not be a
-/// duplicate.
+/// Parses an entry of `virtual_ipaddress`. The address must have the instance's family.
+///
+/// keepalived 2.4 ignores a second entry with the same address. This follows 2.2, which adds the address to each
+/// interface that lists it, and rejects an advert that lacks one of the entries.
 pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let parsed = of_instance(draft, line)?;
     let address = parsed.prefix.address();
@@ -24,12 +26,24 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Line
         let what = "entry has a different address family than the rest of the instance; the line is ignored";
         return Err(line.ignored(line.position(), what));
     }
+
+    let default_dev = draft.interface.as_ref().map(|interface| interface.value.clone());
     let listed = draft.listed();
-    let new = listed.addresses.insert(address)
-        && !listed.excluded.contains(&key(&parsed))
-        && listed.on_interfaces.insert(key(&parsed));
-    if !new {
+    let is_first = listed.addresses.insert(address);
+    // An entry without `dev` is on the instance's interface.
+    let is_on_default = parsed.dev.is_none() || parsed.dev == default_dev;
+    let has_synonym = is_on_default
+        && [None, default_dev].into_iter().any(|dev| listed.on_interfaces.contains(&(address, dev)));
+    if has_synonym || listed.excluded.contains(&key(&parsed)) || !listed.on_interfaces.insert(key(&parsed)) {
+        draft.repeated.push(address);
         return report_duplicate(draft, address, line);
+    }
+
+    if !is_first && !is_link_local(address) {
+        line.harmless(
+            line.position(),
+            "lists this address for a second interface, which keepalived 2.4 ignores",
+        );
     }
     draft.addresses.push(Located::new(parsed, line.position()));
     Ok(())
@@ -83,6 +97,13 @@ pub(super) fn static_address(draft: &mut Draft, line: &mut Line<'_, '_>) -> Line
 enum Kind {
     Virtual,
     Static,
+}
+
+fn is_link_local(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    }
 }
 
 fn key(address: &VirtualAddress) -> (IpAddr, Option<IfName>) {

@@ -53,6 +53,8 @@ struct Fields {
     v3_checksum_as_v2: bool,
     addresses: Vec<VirtualAddress>,
     excluded: Vec<VirtualAddress>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    repeated: Vec<IpAddr>,
     promote_secondaries: bool,
     #[serde(default)]
     reset_connections: bool,

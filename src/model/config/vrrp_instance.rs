@@ -63,6 +63,9 @@ pub struct VrrpInstance {
     /// `virtual_ipaddress_excluded`: VIPs that the MASTER holds but adverts do not list. They may have either
     /// family.
     pub excluded: Vec<VirtualAddress>,
+    /// The entries of `virtual_ipaddress` that repeat an earlier one. They appear only in adverts, because keepalived 2.2
+    /// rejects an advert that has fewer entries than its own list.
+    pub repeated: Vec<IpAddr>,
     /// `promote_secondaries`: set this sysctl on the instance's interface.
     pub promote_secondaries: bool,
     /// `reset_connections`: reset the TCP connections on a VIP before it is removed.
@@ -147,6 +150,7 @@ impl VrrpInstance {
             v3_checksum_as_v2: false,
             addresses: Vec::new(),
             excluded: Vec::new(),
+            repeated: Vec::new(),
             promote_secondaries: false,
             reset_connections: false,
             fast_handover: false,

@@ -80,7 +80,8 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         higher_prio_send_advert: "higher_prio_send_advert", owner_ignore_adverts: "owner_ignore_adverts",
         timer_expired_backup: "timer_expired_backup", strict: "strict_mode", accept: "accept",
         fast_handover: "fast_handover",
-        receive_buffer: "kernel_rx_buf_size", addresses: "virtual_ipaddress", excluded: "virtual_ipaddress_excluded"
+        receive_buffer: "kernel_rx_buf_size", addresses: "virtual_ipaddress", repeated: "virtual_ipaddress",
+        excluded: "virtual_ipaddress_excluded"
     } except {
         name, vrid, family, interface, vrf, source, own_interface, vmac_for_addresses, address_interfaces, priority,
         advert_interval, routes, rules

@@ -267,7 +267,9 @@ impl AdvertCodec {
 /// backup compares only the number in the adverts of its master.
 fn lists_own_addresses(election: &Election, from: IpAddr, advert: &ReceivedAdvert<'_>) -> bool {
     let settings = election.settings();
-    if advert.listing.count() != settings.addresses.len() {
+    // keepalived 2.4 and vrrpd 1.0.0 leave repeated entries out.
+    let distinct = settings.addresses.len();
+    if advert.listing.count() != distinct && advert.listing.count() != distinct + settings.repeated.len() {
         return false;
     }
 
@@ -368,6 +370,9 @@ fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
 /// Returns the VIPs to list in adverts. The configuration ensures one family and a size that fits a packet;
 /// otherwise the list is truncated or empty.
 pub(super) fn addresses_to_advertise(settings: &VrrpInstance) -> Addresses {
-    Addresses::new(settings.family, own_addresses(settings).take(Addresses::MAX))
-        .unwrap_or_else(|| Addresses::none(settings.family))
+    Addresses::new(
+        settings.family,
+        own_addresses(settings).chain(settings.repeated.iter().copied()).take(Addresses::MAX),
+    )
+    .unwrap_or_else(|| Addresses::none(settings.family))
 }

@@ -42,6 +42,7 @@ pub(super) fn fit_into_advert(
         }
         draft.excluded.splice(0..0, surplus);
     }
+    draft.repeated.truncate(max.saturating_sub(draft.addresses.len()));
 }
 
 /// Returns the number of addresses that fit in an advert at this MTU.

@@ -91,6 +91,7 @@ impl InstanceValidator<'_, '_> {
             use_vmac_addr,
             addresses,
             excluded,
+            repeated,
             promote_secondaries,
             reset_connections,
             fast_handover,
@@ -171,6 +172,7 @@ impl InstanceValidator<'_, '_> {
             vmac_for_addresses: use_vmac_addr,
             addresses: values(addresses),
             excluded: values(excluded),
+            repeated,
             promote_secondaries: promote_secondaries.is_some(),
             reset_connections,
             fast_handover: fast_handover.unwrap_or(global.fast_handover),
@@ -246,7 +248,9 @@ impl InstanceValidator<'_, '_> {
         let (position, link) = (interface.position, self.context.host.link(&interface.value));
         let multicast = link.map(|link| link.multicast);
         if self.basics.strict && unicast && multicast == Some(true) {
-            return self.unusable("has unicast peers, which strict mode does not allow");
+            let what =
+                "is not allowed in strict mode, so keepalived 2.4 does not start; unicast is used, as in 2.2";
+            self.context.harmless(self.draft.unicast.unwrap_or(position), "unicast_peer", what);
         }
         if !unicast && multicast == Some(false) {
             self.context.adjusted(

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 
 use crate::harness::capture::Capture;
+use crate::harness::cli::run_command;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::namespace::{Namespace, write_sysctl};
-use crate::harness::node::Program;
+use crate::harness::node::{Node, Program};
 use crate::harness::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
 use crate::harness::protocol::{HIGH, Protocol};
 
@@ -311,4 +312,63 @@ mod exclusive {
         assert_eq!(host.count_events(&format!("2001:db8:9::{COUNT:x}/128")), 0, "the last one never came");
         assert!(!node.has_address("2001:db8:9::1/128"));
     }
+}
+
+#[test]
+fn a_link_local_vip_is_the_gateway_of_each_interface_that_lists_it() {
+    let configuration = |priority: u8| {
+        format!(
+            "vrrp_instance gateway {{\n interface eth0\n virtual_router_id 6\n advert_int 0.2\n priority {priority}\n \
+             virtual_ipaddress {{\n fe80::99/64\n fe80::99/64 dev eth1\n 2001:db8:1::1/64 dev eth1\n }}\n}}\n"
+        )
+    };
+    let count_gateways = |node: &Node| node.host().ip_output("-o -6 address").matches("fe80::99/").count();
+    // keepalived 2.2 rejects an advert that lists fewer addresses than it has.
+    let lab = Lab::new(2).with_second_link();
+    let master = lab.host(1).start(Program::Vrrpd, &configuration(150));
+    lab.wait(LIMIT, "both interfaces have the gateway", || count_gateways(&master) == 2);
+    let backup = lab.host(2).start(Program::Peer, &configuration(100));
+    backup.wait_for_log("Entering BACKUP STATE");
+    lab.assert_holds(Duration::from_secs(2), "there is one master", || count_gateways(&backup) == 0);
+
+    let (status, output) = run_command(&master, &["maintenance", "on", "gateway"]);
+    assert_eq!(status, Some(0), "{output}");
+    lab.wait(LIMIT, "the gateways move", || count_gateways(&master) == 0 && count_gateways(&backup) > 0);
+}
+
+#[test]
+fn a_repeated_vip_causes_no_second_master_beside_keepalived() {
+    let configuration = |priority: u8| {
+        format!(
+            "vrrp_instance web {{\n interface eth0\n virtual_router_id 51\n version 3\n advert_int 0.2\n priority {priority}\n \
+             virtual_ipaddress {{\n 10.0.0.100/32\n 10.0.0.100/32 dev eth0\n 10.0.0.100/32 dev eth1\n }}\n}}\n"
+        )
+    };
+    let count_vips = |node: &Node| node.host().ip_output("-o address").matches("10.0.0.100/").count();
+    let lab = Lab::new(2).with_second_link();
+    let master = lab.host(1).start(Program::Vrrpd, &configuration(150));
+    lab.wait(LIMIT, "both interfaces have the VIP", || count_vips(&master) == 2);
+    let backup = lab.host(2).start(Program::Peer, &configuration(100));
+    backup.wait_for_log("Entering BACKUP STATE");
+    lab.assert_holds(Duration::from_secs(2), "there is one master", || count_vips(&backup) == 0);
+
+    let (status, output) = run_command(&master, &["maintenance", "on", "web"]);
+    assert_eq!((status, count_vips(&master)), (Some(0), 0), "{output}");
+}
+
+#[test]
+fn a_unicast_gateway_runs_in_strict_mode() {
+    let lab = Lab::new(2);
+    let start = |number: usize, priority: u8| {
+        let unicast = format!("strict_mode\nunicast_peer {{\n10.0.0.{}\n}}", 3 - number);
+        lab.host(number).start(Program::Vrrpd, &Protocol::V3.configuration(number, priority, &[&unicast]))
+    };
+    let master = start(1, HIGH);
+    wait_for_vip(&lab, &master, Protocol::V3);
+    let backup = start(2, HIGH - 1);
+    backup.wait_for_log("Startup complete");
+    lab.assert_holds(Duration::from_secs(2), "there is one master", || {
+        !backup.has_address(Protocol::V3.vip())
+    });
+    assert_eq!(run_command(&backup, &["status", "--check"]).0, Some(0));
 }
