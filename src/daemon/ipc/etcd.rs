@@ -1,7 +1,7 @@
 //! Messages between the VRRP worker and an etcd client process.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,8 @@ pub(crate) struct Request {
     pub(crate) addresses: HostAddresses,
     /// The cluster ID that responses must have, unless it has yet to be learned.
     pub(crate) cluster: Option<u64>,
+    /// The etcd member that answered last. A new client process starts there, because an earlier member may hang.
+    pub(crate) last_member: Option<SocketAddr>,
     /// The password that etcd accepted last. It is the fallback while etcd rejects the password file's
     /// content, so that the file can be changed before etcd is.
     pub(crate) previous_password: Option<String>,
@@ -43,6 +45,8 @@ pub(crate) enum FromClient {
     Resolved(String, Vec<IpAddr>),
     /// The ID of the cluster that responded to a request which named none. It precedes the reply.
     Cluster(u64),
+    /// This etcd member has answered a query, and is not the one that the request named. It precedes the reply.
+    Member(SocketAddr),
     /// etcd has accepted this password.
     LoggedIn(String),
     /// A query has succeeded with this content of the TLS files.

@@ -2,7 +2,7 @@
 //! processes are short-lived, so the VRRP process keeps the cache.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +27,8 @@ pub(crate) type ClusterIds = BTreeMap<String, u64>;
 pub(crate) struct EtcdCache {
     addresses: HostAddresses,
     clusters: ClusterIds,
+    /// The etcd member that answered last at each list of endpoints.
+    last_members: FxHashMap<String, SocketAddr>,
     /// Whether the host addresses or the cluster IDs have changed since they were last saved.
     is_unsaved: bool,
     /// The password that etcd accepted last for each `vrrp_takeover` name, with the lease settings at that
@@ -45,10 +47,12 @@ impl EtcdCache {
         // An etcd access test must fail if a credential file is wrong, because the next VRRP process has no
         // cached content.
         let is_probe = matches!(query.query, Query::Probe(_));
+        let endpoints = endpoints(&query.etcd);
 
         Request {
             addresses: self.addresses_of(&query.etcd),
-            cluster: self.clusters.get(&endpoints(&query.etcd)).copied(),
+            cluster: self.clusters.get(&endpoints).copied(),
+            last_member: self.last_members.get(&endpoints).copied(),
             previous_password: if is_probe { None } else { self.accepted_password(&query) },
             previous_tls_files: if is_probe { None } else { self.accepted_tls_files(&query) },
             query,
@@ -100,6 +104,10 @@ impl EtcdCache {
     pub(crate) fn record_cluster(&mut self, store: &LeaseStore, id: u64) {
         self.clusters.entry(endpoints(store)).or_insert(id);
         self.is_unsaved = true;
+    }
+
+    pub(crate) fn record_member(&mut self, store: &LeaseStore, member: SocketAddr) {
+        self.last_members.insert(endpoints(store), member);
     }
 
     /// Discards the cluster IDs at a reload, which is how an operator accepts a rebuilt etcd.

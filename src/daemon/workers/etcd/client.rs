@@ -70,6 +70,12 @@ impl Client {
         if request.cluster.is_none() {
             self.reports.extend(self.transport.cluster().map(FromClient::Cluster));
         }
+        if let Some(member) = self.transport.last_member()
+            && request.last_member != Some(member)
+            && !matches!(outcome.0, Response::Failed(_))
+        {
+            self.reports.push(FromClient::Member(member));
+        }
         if let Some(error) = self.transport.tls_mismatch() {
             self.reports.push(FromClient::Warning(format!("Using the previous etcd TLS files: {error}")));
         }

@@ -87,6 +87,8 @@ pub(super) struct Transport {
     resolver: Resolver,
     /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
+    /// The member that answered last, in this process or an earlier one.
+    last_member: Option<SocketAddr>,
     /// The cluster ID that responses must have. If the query names none, its first response sets it.
     cluster: Option<u64>,
     timeouts: Timeouts,
@@ -108,6 +110,7 @@ impl Transport {
             tls_mismatch: None,
             resolver,
             endpoints: VecDeque::new(),
+            last_member: None,
             cluster: None,
             deadline: Instant::ZERO,
             is_renewal: false,
@@ -118,6 +121,15 @@ impl Transport {
     /// Sets the TLS files to use while the current ones do not match etcd's, as during the rotation of a CA.
     pub(super) fn with_previous_tls(self, previous_tls: Option<VerifyingClient>) -> Self {
         Self { previous_tls, ..self }
+    }
+
+    /// Sets the member to try first. An address that is not configured is ignored.
+    pub(super) fn with_last_member(self, last_member: Option<SocketAddr>) -> Self {
+        Self { last_member, ..self }
+    }
+
+    pub(super) fn last_member(&self) -> Option<SocketAddr> {
+        self.last_member
     }
 
     /// Returns why the current TLS files failed, if the latest response was received with the previous ones.
@@ -176,6 +188,7 @@ impl Transport {
             let failure = match self.attempt(&endpoint, is_first_round, path, body, token) {
                 Ok(reply) => {
                     self.has_tls_error = false;
+                    self.last_member = Some(endpoint.address);
                     return Ok(reply);
                 }
                 Err(failure) => failure,
@@ -229,7 +242,12 @@ impl Transport {
         }
         self.endpoints.retain(|endpoint| current.contains(endpoint));
         for endpoint in current {
-            if !self.endpoints.contains(&endpoint) {
+            if self.endpoints.contains(&endpoint) {
+                continue;
+            }
+            if self.last_member == Some(endpoint.address) {
+                self.endpoints.push_front(endpoint);
+            } else {
                 self.endpoints.push_back(endpoint);
             }
         }

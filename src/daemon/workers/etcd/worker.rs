@@ -64,8 +64,10 @@ fn work(confinement: Confinement) -> io::Result<()> {
         tls = Ok(Some(previous));
     }
     let password = request.previous_password.take();
-    let transport =
-        tls.map(|tls| Transport::new(store, tls, Resolver::new()).with_previous_tls(previous_tls));
+    let transport = tls.map(|tls| {
+        let transport = Transport::new(store, tls, Resolver::new());
+        transport.with_previous_tls(previous_tls).with_last_member(request.last_member)
+    });
     let mut client = transport.map(|transport| Client::new(transport, credentials, password));
     loop {
         let sent = kernel::now();

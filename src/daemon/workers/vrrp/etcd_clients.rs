@@ -289,6 +289,7 @@ impl EtcdClients {
                     self.cache.record_cluster(&query.etcd, id);
                 }
             }
+            FromClient::Member(member) => self.cache.record_member(store, member),
             FromClient::LoggedIn(password) => self.cache.record_password(takeover, store, password),
             FromClient::TlsAccepted(files) => self.cache.record_tls_files(takeover, store, files),
             FromClient::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
