@@ -36,8 +36,6 @@ pub enum AgentError {
     Timeout(&'static str),
     #[error("does fabric fencing, which leaves the node running; use a power fencing agent")]
     FabricFencing,
-    #[error("lists no parameters in its metadata")]
-    NoOptions,
 }
 
 /// The parameters, suggested timeouts and other properties of a resource agent.

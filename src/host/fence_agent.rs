@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::agent::{AgentError, attribute, elements, run_for_output};
 
-/// The options and actions that a fence agent supports.
+/// The options and actions that a fence agent supports. The lists are empty if its metadata is empty or invalid.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FenceMetadata {
     /// Names of the agent's options.
@@ -21,14 +21,7 @@ pub(super) fn query(program: &Path) -> Result<FenceMetadata, AgentError> {
     // Always pass an action, because the default action fences a machine.
     let text = run_for_output(Command::new(program), "action=metadata\n")?;
     let text = text.ok_or(AgentError::Timeout("metadata"))?;
-    let metadata = parse_metadata(&text);
-    if is_fabric_fencing(&text) {
-        Err(AgentError::FabricFencing)
-    } else if metadata.params.is_empty() {
-        Err(AgentError::NoOptions)
-    } else {
-        Ok(metadata)
-    }
+    if is_fabric_fencing(&text) { Err(AgentError::FabricFencing) } else { Ok(parse_metadata(&text)) }
 }
 
 /// Whether the agent does fabric fencing, which leaves the machine running. Such agents mark their `on`

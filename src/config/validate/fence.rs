@@ -95,8 +95,15 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
             return None;
         }
     };
+    if metadata.params.is_empty() {
+        let what = "names a fence agent that lists no parameters for `action=metadata`, so `params` are passed to it \
+                    unchecked";
+        context.warn(agent.position, "agent", what);
+    }
     check_params(&name, &params, &metadata, context);
-    check_actions(&node, agent.position, &metadata, context);
+    if !metadata.actions.is_empty() {
+        check_actions(&node, agent.position, &metadata, context);
+    }
     Some(node)
 }
 
@@ -122,7 +129,7 @@ fn check_params(
         if param == "action" {
             let what = "has `action` in `params`; set it directly in the `fence` block";
             report_block("fence", &node_name.value, *position, what, None, context);
-        } else if !metadata.params.contains(param) {
+        } else if !metadata.params.is_empty() && !metadata.params.contains(param) {
             let what = format!("has the parameter `{param}`, which its agent does not support");
             let near = nearest(param, metadata.params.iter().map(String::as_str)).map(str::to_owned);
             report_block("fence", &node_name.value, *position, &what, near, context);
