@@ -135,6 +135,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::NoPeerTookOver(..)
         | TargetOutcome::EtcdUnreachable
         | TargetOutcome::LeaseUnavailable(_)
+        | TargetOutcome::FenceAgentRunning
         | TargetOutcome::Unmanaged(_)
         | TargetOutcome::StaysBackup(..)
         | TargetOutcome::StaysInFault(_)
@@ -284,6 +285,10 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         TargetOutcome::LeaseUnavailable(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
              --force` releases the VIP anyway. {FENCING_RISK}"
+        ),
+        TargetOutcome::FenceAgentRunning => format!(
+            "{name}: still MASTER, because this node's fence agent is still switching the power of another node. Repeat the \
+             command when the agent has finished, or add --force to interrupt it"
         ),
         TargetOutcome::Unmanaged(service) => format!(
             "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \

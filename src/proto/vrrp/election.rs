@@ -1014,6 +1014,12 @@ impl Election {
         self.conditions.may_be_master() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
     }
 
+    /// Whether the instance is a backup that only its skew time still keeps from claiming the VIPs, if anything does.
+    pub fn is_about_to_claim(&self) -> bool {
+        let Phase::Backup(backup) = self.phase else { return false };
+        self.conditions.may_be_master() && (backup.is_ready || backup.wait == Wait::Skew)
+    }
+
     /// Whether the instance is a backup that accepts a current master.
     pub fn follows_a_master(&self) -> bool {
         matches!(self.phase, Phase::Backup(_)) && self.master().is_some()

@@ -100,6 +100,8 @@ pub(super) struct FenceCall {
     pub(super) id: CallId,
     pub(super) node: String,
     pub(super) task: fence::AgentAction,
+    /// Whether a reboot has switched the power off, and has yet to switch it on.
+    pub(super) has_cut_power: bool,
 }
 
 #[derive(Debug, Default)]

@@ -30,7 +30,7 @@ pub enum AgentBehavior {
     FalseSuccess,
     /// The agent performs the action in 2 s.
     Sluggish,
-    /// The agent performs the action in the given time.
+    /// The agent performs the action in the given time. A fence agent reboots in two such steps, off and on.
     Slow(Duration),
     /// The agent delegates the action to another daemon, such as systemd. The action completes after the
     /// given time even if the agent has been killed, and is invisible to other agent calls until then.

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Priority};
 use vrrpd_proto::engine::EtcdQuery;
 use vrrpd_proto::takeover::lease::{Challenge, Challenger, FencingRecord, LeaseId, Query, Response};
 
@@ -31,6 +31,7 @@ pub struct Etcd {
     holders: Vec<HolderKey>,
     records: Vec<RecordKey>,
     challenges: Vec<ChallengeKey>,
+    candidates: Vec<CandidateKey>,
     /// Whether the node that holds a lease ignores requests to take it over, as older versions of vrrpd do.
     pub ignores_requests: bool,
 }
@@ -64,6 +65,25 @@ struct ChallengeKey {
     takeover: String,
     challenger: Challenger,
     expires: Instant,
+}
+
+/// The etcd key with which a backup announces that it competes for a lease.
+#[derive(Debug)]
+struct CandidateKey {
+    takeover: String,
+    address: IpAddr,
+    priority: Priority,
+    expires: Instant,
+}
+
+impl CandidateKey {
+    fn belongs_to_sender(&self, query: &EtcdQuery) -> bool {
+        self.takeover == query.takeover && self.address.to_string() == query.node
+    }
+
+    fn outranks(&self, other: &Self) -> bool {
+        self.takeover == other.takeover && (self.priority, self.address) > (other.priority, other.address)
+    }
 }
 
 impl RecordKey {
@@ -109,6 +129,7 @@ impl Etcd {
             Query::Acquire(id) | Query::Renew(id) => self.renew(now, id, takeover),
             Query::Release(id) => self.release(id, query),
             Query::Challenge(_, challenge) => self.challenge(now, challenge, query),
+            Query::Announce(_, priority) => self.announce(now, priority, query),
             Query::ListRecords => self.list_records(takeover),
             Query::WriteRecord(id) => {
                 if self.is_held_with(takeover, id) {
@@ -134,6 +155,7 @@ impl Etcd {
         self.leases.retain(|lease| lease.expires > now);
         self.holders.retain(|holder| has_lease(&self.leases, holder.lease));
         self.challenges.retain(|key| key.expires > now);
+        self.candidates.retain(|key| key.expires > now);
     }
 
     fn holder(&self, takeover: &str) -> Option<&HolderKey> {
@@ -161,8 +183,26 @@ impl Etcd {
             self.challengers(&query.takeover).any(|challenger| challenger.address.to_string() == query.node);
         match self.best_challenger(&query.takeover) {
             Some(best) if !has_challenged => Response::HeldBy(best.address.to_string()),
+            _ if self.is_outranked(query) => Response::Outranked,
             _ => Response::Free,
         }
+    }
+
+    fn announce(&mut self, now: Instant, priority: Priority, query: &EtcdQuery) -> Response {
+        self.candidates.retain(|key| !key.belongs_to_sender(query));
+        if let Ok(address) = query.node.parse() {
+            let takeover = query.takeover.clone();
+            self.candidates.push(CandidateKey { takeover, address, priority, expires: now + query.etcd.ttl });
+        }
+        Response::Announced
+    }
+
+    fn is_outranked(&self, query: &EtcdQuery) -> bool {
+        let own = self.candidates.iter().find(|key| key.belongs_to_sender(query));
+        let challengers: Vec<IpAddr> = self.challengers(&query.takeover).map(|one| one.address).collect();
+        let mut rivals =
+            self.candidates.iter().filter(|key| challengers.is_empty() || challengers.contains(&key.address));
+        own.is_some_and(|own| rivals.any(|rival| rival.outranks(own)))
     }
 
     fn grant(&mut self, now: Instant, id: LeaseId, query: &EtcdQuery) -> Response {
@@ -176,6 +216,7 @@ impl Etcd {
         });
         self.write_record(id, query);
         self.challenges.retain(|key| key.takeover != query.takeover);
+        self.candidates.retain(|key| key.takeover != query.takeover);
         Response::Granted(ttl)
     }
 
@@ -262,6 +303,7 @@ fn needs_space(query: Query) -> bool {
         query,
         Query::Acquire(_)
             | Query::Challenge(..)
+            | Query::Announce(..)
             | Query::WriteRecord(_)
             | Query::CreateRecord(_)
             | Query::Probe(_)

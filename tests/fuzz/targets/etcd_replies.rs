@@ -27,9 +27,13 @@ pub(super) fn run(input: &[u8]) {
         assert!(!text.contains(char::is_control), "{text:?}");
     }
     let (id, challenge) = (LeaseId(7), Challenge { priority: Priority::DEFAULT, is_manual: false });
-    for query in
-        [Query::Challenge(id, challenge), Query::WriteRecord(id), Query::DeleteRecord(id), Query::Release(id)]
-    {
+    for query in [
+        Query::Announce(id, challenge.priority),
+        Query::Challenge(id, challenge),
+        Query::WriteRecord(id),
+        Query::DeleteRecord(id),
+        Query::Release(id),
+    ] {
         server.answer(query);
     }
     run_node(&mut Server::new(input));

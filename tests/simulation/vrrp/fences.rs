@@ -18,7 +18,7 @@ use super::harness::seeds::seeds;
 
 /// Checks after every event that no service runs on two nodes, including suspended nodes.
 #[derive(Default)]
-struct Invariants {
+pub(crate) struct Invariants {
     seed: u64,
     /// Allows a service to run on two nodes, in tests where fencing is expected to be ineffective.
     allows_overlap: bool,
@@ -49,7 +49,7 @@ fn nodes(seed: u64) -> Lan<Invariants> {
     nodes_of(seed, &fenced)
 }
 
-fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Invariants> {
+pub(crate) fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Invariants> {
     let machines = wire([(0, 200), (1, 150), (2, 100)].map(|(own, priority)| model(own, priority))).unwrap();
     let mut lan = Lan::new(machines, seed, Invariants { seed, ..Invariants::default() }).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
@@ -59,19 +59,23 @@ fn nodes_of(seed: u64, model: &dyn Fn(usize, u8) -> Model) -> Lan<Invariants> {
 }
 
 /// Returns the only node that holds the VIP, if it also runs both services.
-fn active_node(lan: &Lan<Invariants>) -> Option<usize> {
+pub(crate) fn active_node(lan: &Lan<Invariants>) -> Option<usize> {
     let [holder] = lan.holders(address(51))[..] else { return None };
     lan.hosts()[holder.host].services().eq(["app", "fs"]).then_some(holder.host)
 }
 
 /// Whether `host` is waiting for another node to be fenced.
-fn is_waiting_for_fence(lan: &Lan<Invariants>, host: usize) -> bool {
+pub(crate) fn is_waiting_for_fence(lan: &Lan<Invariants>, host: usize) -> bool {
     let engine = lan.hosts()[host].engine();
     engine.is_some_and(|engine| engine.view().statuses(0, 1)[0].1.waits_for_fence.is_some())
 }
 
 /// Runs until a node other than `before` is active. Returns that node and the time it took.
-fn await_next_active(lan: &mut Lan<Invariants>, before: Option<usize>, limit: Duration) -> (usize, Duration) {
+pub(crate) fn await_next_active(
+    lan: &mut Lan<Invariants>,
+    before: Option<usize>,
+    limit: Duration,
+) -> (usize, Duration) {
     let began = lan.now();
     loop {
         lan.run_for(ms(10));

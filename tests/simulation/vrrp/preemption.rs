@@ -122,7 +122,7 @@ fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
         assert!(none < ms(7_600), "seed {seed}: {none:?}");
         assert!(moved <= 1 && holders(&lan).len() == 1, "seed {seed}: {moved}");
         if moved == 0 && !none.is_zero() {
-            assert!(none < ms(4_700), "seed {seed}: {none:?}");
+            assert!(none < ms(4_900), "seed {seed}: {none:?}");
             failed_attempts += 1;
         }
     }

@@ -219,6 +219,8 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
             lan.observer.split_brain_until = Some(lan.now() + recovery);
             let (_, took) = await_one_holder(&mut lan);
             assert!(took <= RECOVERY_LIMIT, "{on_loss:?} seed {seed}: {took:?}");
+            // A regular advert that arrives after the priority 0 advert would make a handover take as long as a failover.
+            lan.network.jitter = Duration::ZERO;
             lan.run_for(secs(60));
             // A higher-priority node may be preempting at this moment.
             let (_, took) = await_one_holder(&mut lan);

@@ -209,6 +209,8 @@ pub enum TargetOutcome {
     EtcdUnreachable,
     /// Nothing was changed, because etcd would not grant a peer the lease. The field is the reason.
     LeaseUnavailable(String),
+    /// Nothing was changed, because a fence agent of this node may be about to cut the power of a peer.
+    FenceAgentRunning,
     /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
     /// The instance is in maintenance mode. The field is the current master.

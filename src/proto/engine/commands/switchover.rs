@@ -109,6 +109,9 @@ impl Switchover {
         if !self.is_final && takeovers.is_pinned() {
             return Err(TargetOutcome::EtcdUnreachable);
         }
+        if !force && takeovers.is_fence_agent_running() {
+            return Err(TargetOutcome::FenceAgentRunning);
+        }
         if !force && let Some(service) = takeovers.unmanaged_service() {
             return Err(TargetOutcome::Unmanaged(service));
         }

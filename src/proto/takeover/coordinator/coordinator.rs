@@ -442,11 +442,18 @@ impl Coordinator {
         self.is_shutting_down = true;
     }
 
-    /// Begins to stop the services for a daemon shutdown. Returns whether the shutdown must wait for them.
+    /// Begins to stop the services for a daemon shutdown. Returns whether the shutdown must wait for them, or for a
+    /// fence agent.
     pub(crate) fn begin_shutdown(&mut self) -> bool {
         let is_busy = !self.is_idle();
         if is_busy && !self.is_shutting_down {
-            info!("stopping the services before the shutdown");
+            if self.entries.iter().any(TakeoverEntry::is_rebooting_peer) {
+                info!(
+                    "waiting for the fence agent before the shutdown, so that the fenced node does not stay powered off"
+                );
+            } else {
+                info!("stopping the services before the shutdown");
+            }
         }
         self.is_shutting_down |= is_busy;
         is_busy
@@ -473,7 +480,7 @@ impl Coordinator {
     }
 
     fn is_idle(&self) -> bool {
-        self.entries.iter().all(|entry| entry.services().is_idle())
+        self.entries.iter().all(|entry| entry.services().is_idle() && !entry.is_rebooting_peer())
     }
 
     fn sessions_mut(&mut self) -> impl Iterator<Item = &mut EtcdSession> {

@@ -461,7 +461,7 @@ impl TakeoverEntry {
     pub(super) fn query_etcd(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let Context { now, view, .. } = *cx;
         let can_be_fenced = self.can_be_fenced();
-        let is_fencing = self.is_fencing();
+        let is_fencing = self.is_fencing() || self.is_fence_agent_running();
         let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
 
         for slot in &self.members {
@@ -520,17 +520,24 @@ impl TakeoverEntry {
         let is_backing_off = self.fencing().is_some_and(Fencing::is_backing_off);
         // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
-        let is_elected =
-            !is_backing_off && !is_stopping && self.elections(view).all(Election::is_ready_to_claim);
+        let may_compete = !is_backing_off && !is_stopping;
+        let priority = self.elections(view).map(Election::priority).min().unwrap_or(Priority::DEFAULT);
+        let is_elected = may_compete && self.elections(view).all(Election::is_ready_to_claim);
         if !is_master && !is_elected {
-            return if self.services.is_stopped() { Intent::Release } else { Intent::Keep };
+            return if !self.services.is_stopped() {
+                Intent::Keep
+            } else if may_compete && self.elections(view).all(Election::is_about_to_claim) {
+                Intent::Prepare(priority)
+            } else {
+                Intent::Release
+            };
         }
 
         let skew = self.elections(view).map(skew_time).max().unwrap_or_default();
         if !is_master && let Some(claim) = self.preemption_claim(view) {
             Intent::Preempt(skew, claim)
         } else {
-            Intent::Acquire(skew)
+            Intent::Acquire(skew, priority)
         }
     }
 
@@ -601,7 +608,8 @@ impl TakeoverEntry {
             return Goal::Stop;
         }
 
-        let is_leaving = is_shutting_down || self.members.iter().any(|slot| must_leave(*slot, view));
+        let may_shut_down = is_shutting_down && !self.is_rebooting_peer();
+        let is_leaving = may_shut_down || self.members.iter().any(|slot| must_leave(*slot, view));
         let is_moving =
             self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
 
@@ -609,7 +617,7 @@ impl TakeoverEntry {
             Goal::Leave
         } else if is_moving {
             Goal::Move
-        } else if self.is_fencing() {
+        } else if self.is_fencing() || is_shutting_down {
             Goal::Hold
         } else {
             Goal::Run
@@ -701,6 +709,16 @@ impl TakeoverEntry {
     /// Whether the services must wait, because another node may still run them.
     fn is_fencing(&self) -> bool {
         self.fencing().is_some_and(|fencing| !fencing.is_clear())
+    }
+
+    /// Whether a handover must wait, because the next master may be about to lose power.
+    pub(super) fn is_fence_agent_running(&self) -> bool {
+        self.fencing().is_some_and(Fencing::is_agent_running)
+    }
+
+    /// Whether a shutdown must wait, because it could leave a peer powered off.
+    pub(super) fn is_rebooting_peer(&self) -> bool {
+        self.fencing().is_some_and(Fencing::is_rebooting_peer)
     }
 
     /// Returns this node's name in etcd: the source address of the first instance's adverts.

@@ -50,7 +50,7 @@ impl LeasePreemption {
     /// node has written to etcd.
     ///
     /// If that node dies or loses etcd while the services are stopping, this node stays MASTER. `is_fencing`
-    /// is set while this node has yet to fence a peer.
+    /// is set while this node has yet to fence a peer, or its fence agent is still running.
     pub(super) fn update<'a>(
         &mut self,
         now: Instant,
@@ -84,7 +84,7 @@ impl LeasePreemption {
         // flapping.
         let is_urgent = request.challenge.is_manual || own < self.highest;
         let is_damped = !is_urgent && self.damped_since.is_some_and(|since| now.since(since) < DAMPING);
-        // A handover during fencing would make the challenger start the fencing again.
+        // A handover during fencing would make the challenger start the fencing again, or lose power as MASTER.
         if !is_damped && !is_fencing {
             let name = &takeover.settings().name;
             let address = request.address;

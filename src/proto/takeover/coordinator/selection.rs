@@ -89,6 +89,11 @@ impl<'a> Selection<'a> {
         self.with_services().all(TakeoverEntry::can_be_fenced)
     }
 
+    /// Whether a fence agent of this node may be about to cut the power of a peer.
+    pub(crate) fn is_fence_agent_running(self) -> bool {
+        self.entries().any(TakeoverEntry::is_fence_agent_running)
+    }
+
     /// Returns the name of an unmanaged service, if any. This node could not start it again after a failed
     /// switchover.
     pub(crate) fn unmanaged_service(self) -> Option<String> {

@@ -58,6 +58,10 @@ impl Attempt {
         if let Step::Over(result) = self.step { Some(result) } else { None }
     }
 
+    pub(super) fn is_rebooting(&self) -> bool {
+        matches!(&self.step, Step::Calling(call) if call.action == AgentAction::Reboot)
+    }
+
     /// Abandons the fencing attempt and returns the fence agent call in progress, if any.
     pub(super) fn into_call(self) -> Option<Call> {
         if let Step::Calling(call) = self.step { Some(call) } else { None }

@@ -17,6 +17,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     id: CallId,
+    node: Arc<FenceNode>,
     pub(super) action: AgentAction,
     timeout: CallTimeout,
 }
@@ -44,12 +45,16 @@ impl Call {
     ) -> Self {
         let id = CallId::allocate(next);
         out.push(FenceCommand::Call(id, node.clone(), action));
-        Self { id, action, timeout: CallTimeout::new(until) }
+        Self { id, node: node.clone(), action, timeout: CallTimeout::new(until) }
     }
 
     /// Returns when the fence agent's timeout next needs handling by [`Self::enforce_timeout`].
     pub(super) fn deadline(&self) -> Instant {
         self.timeout.deadline()
+    }
+
+    pub(super) fn node(&self) -> &Arc<FenceNode> {
+        &self.node
     }
 
     pub(super) fn is(&self, id: CallId) -> bool {

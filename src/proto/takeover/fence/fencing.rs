@@ -10,10 +10,10 @@ use vrrpd_model::config::Fences;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
+use super::abandoned::Abandoned;
 use super::attempt::{Attempt, AttemptResult};
-use super::call::Call;
 use super::self_check::SelfCheck;
-use super::{AgentAction, ETCD, FenceCommand, FenceProblem};
+use super::{ETCD, FenceCommand, FenceProblem};
 use crate::takeover::lease::{FencingRecord, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
@@ -96,8 +96,7 @@ pub struct Fencing {
     /// start them while it holds that lease.
     cleared: Option<LeaseId>,
     attempt: Option<Attempt>,
-    /// A fence agent that is still running although its result is no longer needed.
-    abandoned: Option<Call>,
+    abandoned: Abandoned,
     /// For each node that has been fenced, the ID of its last etcd lease.
     fenced: Vec<LeaseId>,
     /// Until when this node refrains from acquiring the etcd lease, because it failed to fence a peer.
@@ -130,7 +129,7 @@ impl Fencing {
             next_query_at: Instant::ZERO,
             cleared: None,
             attempt: None,
-            abandoned: None,
+            abandoned: Abandoned::default(),
             fenced: Vec::new(),
             backoff_until: None,
             has_failed: false,
@@ -165,6 +164,16 @@ impl Fencing {
     /// Whether services may start here, because no other node can still be running them.
     pub fn is_clear(&self) -> bool {
         self.cleared.is_some() && self.cleared == self.node_state.lease
+    }
+
+    /// Whether a fence agent is running that may cut the power of a peer, even if that peer has returned.
+    pub fn is_agent_running(&self) -> bool {
+        self.attempt.is_some() || self.abandoned.is_running()
+    }
+
+    /// Whether a peer could be left powered off if the daemon exited now.
+    pub fn is_rebooting_peer(&self) -> bool {
+        self.attempt.as_ref().is_some_and(Attempt::is_rebooting) || self.abandoned.is_restoring_power()
     }
 
     /// Whether this node temporarily refrains from acquiring the etcd lease, because it failed to fence a
@@ -245,7 +254,7 @@ impl Fencing {
         };
         let attempt = self.attempt.as_ref().and_then(Attempt::deadline);
         let own = self.settings.of(&self.settings.own).map(|_| self.self_check.deadline());
-        let abandoned = self.abandoned.as_ref().map(Call::deadline);
+        let abandoned = self.abandoned.deadline();
         let confirmations = self.confirmations.iter().map(|one| one.deadline);
         Instant::earliest(&[query, attempt, own, abandoned, self.backoff_until, confirmations.min()])
     }
@@ -301,7 +310,7 @@ impl Fencing {
     pub fn handle_exit(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
         let Self { takeover, settings, self_check, attempt, abandoned, .. } = self;
         let own = settings.of(&settings.own);
-        abandoned.take_if(|call| call.is(id)).is_some()
+        abandoned.handle_exit(takeover, id, Some(outcome))
             || attempt.as_mut().is_some_and(|attempt| attempt.handle_exit(now, takeover, id, outcome))
             || own.is_some_and(|node| self_check.handle_exit(now, takeover, node, id, outcome))
     }
@@ -309,7 +318,7 @@ impl Fencing {
     /// Schedules a retry of a fence agent that could not be started for lack of resources. Returns whether
     /// this `vrrp_takeover` block had requested the agent.
     pub fn postpone(&mut self, now: Instant, id: CallId) -> bool {
-        self.abandoned.take_if(|call| call.is(id)).is_some()
+        self.abandoned.handle_exit(&self.takeover, id, None)
             || self.attempt.as_mut().is_some_and(|attempt| attempt.postpone(now, id))
             || self.self_check.postpone(now, id)
     }
@@ -339,7 +348,7 @@ impl Fencing {
         if let Some(node) = self.settings.of(&self.settings.own) {
             self.self_check.poll(now, &self.takeover, node, next_call, out);
         }
-        self.abandoned.take_if(|call| call.enforce_timeout(now, out));
+        self.abandoned.poll(now, &self.takeover, next_call, out);
         if self.in_flight.is_some_and(|(.., since)| since + self.query_timeout <= now) {
             self.record_query_failure(now);
         }
@@ -379,7 +388,11 @@ impl Fencing {
     /// Kills all fence agents at shutdown. The next lease holder starts fencing again.
     pub fn stop(&mut self, out: &mut Vec<FenceCommand>) {
         let attempt = self.attempt.take().and_then(Attempt::into_call);
-        attempt.iter().chain(&self.abandoned).chain(self.self_check.call()).for_each(|call| call.kill(out));
+        attempt
+            .iter()
+            .chain(self.abandoned.calls())
+            .chain(self.self_check.call())
+            .for_each(|call| call.kill(out));
     }
 
     /// Returns the etcd records of the peers that may still run services and have not been fenced.
@@ -443,7 +456,7 @@ impl Fencing {
         if self.attempt.as_ref().is_some_and(|attempt| attempt.lease != peer_lease) {
             self.abandon_attempt(now, true, out);
         }
-        if self.attempt.is_none() && self.abandoned.is_none() {
+        if self.attempt.is_none() && !self.abandoned.is_running() {
             if self.blocker.as_ref().is_none_or(|(other, _)| *other != peer_lease) {
                 warn!("({}) {node} may still be running the services and must be fenced", self.takeover);
                 let detail = "the node may still be running the services and is being fenced".to_owned();
@@ -455,6 +468,7 @@ impl Fencing {
                 return false;
             };
             self.attempt = Some(Attempt::new(entry.clone(), peer_lease));
+            self.abandoned.leave_to_attempt(now, &node, out);
         }
         self.poll_attempt(now, next_call, out)
     }
@@ -493,15 +507,9 @@ impl Fencing {
         }
     }
 
-    /// Abandons the fencing attempt in progress. While this node holds the etcd lease, a fence agent's `reboot` is left
-    /// to finish, because interrupting it can leave the fenced machine off.
     fn abandon_attempt(&mut self, now: Instant, has_lease: bool, out: &mut Vec<FenceCommand>) {
-        self.abandoned = self.attempt.take().and_then(Attempt::into_call).or_else(|| self.abandoned.take());
-        if let Some(call) =
-            self.abandoned.as_mut().filter(|call| !has_lease || call.action != AgentAction::Reboot)
-        {
-            call.cancel(now, out);
-        }
+        let call = self.attempt.take().and_then(Attempt::into_call);
+        self.abandoned.adopt(now, call, has_lease, out);
     }
 
     fn resolve_confirmations(&mut self, now: Instant) {

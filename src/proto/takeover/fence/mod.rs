@@ -1,5 +1,6 @@
 //! Fencing: before services start on this node, any node that may still run them is powered off or rebooted.
 
+mod abandoned;
 mod attempt;
 mod call;
 mod fencing;
@@ -31,6 +32,8 @@ pub enum AgentAction {
     Reboot,
     /// Power the node off.
     Off,
+    /// Power the node on, after an interrupted reboot.
+    On,
     /// Report whether the node is powered on.
     Status,
 }
@@ -50,6 +53,7 @@ impl fmt::Display for AgentAction {
         f.write_str(match self {
             Self::Reboot => "reboot",
             Self::Off => "off",
+            Self::On => "on",
             Self::Status => "status",
         })
     }

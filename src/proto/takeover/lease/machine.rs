@@ -10,8 +10,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 use vrrpd_model::config::{LeaseStore, StoreLoss};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Priority};
 
+use super::candidacy::Candidacy;
 use super::state::{Extension, Hold, State};
 use super::{Challenge, Challenger, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
@@ -46,9 +47,12 @@ pub(super) const NO_RESPONSE: &str = "the etcd client process does not respond";
 /// Whether this node should acquire, keep or release its etcd lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// Acquire and hold the etcd lease. When it becomes free, first wait this long, so that higher-priority
-    /// nodes can acquire it.
-    Acquire(Duration),
+    /// Acquire and hold the etcd lease, competing with this priority. When the lease becomes free, first wait this
+    /// long, so that higher-priority nodes can acquire it.
+    Acquire(Duration, Priority),
+    /// The master has resigned, and this node's skew time is running. Announce this priority already, so that the
+    /// comparison with other backups does not delay the takeover. Otherwise the same as `Release`.
+    Prepare(Priority),
     /// Ask the lower-priority master, through etcd, to step down, and then acquire the etcd lease.
     Preempt(Duration, Challenge),
     /// Keep renewing the etcd lease while services are still running here, even after the VIP is gone, but do
@@ -61,7 +65,11 @@ pub enum Intent {
 impl Intent {
     /// Whether the node tries to acquire the etcd lease.
     pub fn is_acquiring(self) -> bool {
-        matches!(self, Self::Acquire(_) | Self::Preempt(..))
+        matches!(self, Self::Acquire(..) | Self::Preempt(..))
+    }
+
+    fn is_releasing(self) -> bool {
+        matches!(self, Self::Release | Self::Prepare(_))
     }
 }
 
@@ -128,6 +136,7 @@ pub struct Lease {
     intent: Intent,
     state: State,
     wait: Wait,
+    candidacy: Candidacy,
     in_flight: Option<InFlight>,
     next_query_at: Instant,
     /// The timeouts of the latest etcd query.
@@ -157,6 +166,7 @@ impl Lease {
             intent: Intent::Release,
             state: State::Idle,
             wait: Wait::new(Instant::ZERO),
+            candidacy: Candidacy::default(),
             in_flight: None,
             next_query_at: Instant::ZERO,
             timeouts: Timeouts::for_ttl(ttl),
@@ -281,8 +291,9 @@ impl Lease {
 
     fn needs_etcd(&self) -> bool {
         match self.intent {
-            Intent::Acquire(_) | Intent::Preempt(..) => true,
+            Intent::Acquire(..) | Intent::Preempt(..) => true,
             Intent::Keep => !matches!(self.state, State::Idle | State::Unconfirmed(_)),
+            Intent::Prepare(_) => self.state.id().is_some() || !self.candidacy.is_announced(),
             Intent::Release => self.state.id().is_some(),
         }
     }
@@ -351,7 +362,7 @@ impl Lease {
         if self.in_flight.is_some() || !self.needs_etcd() || now < self.next_query_at {
             return None;
         }
-        let query = self.next_query(new_id);
+        let query = self.next_query(now, new_id);
         // After a reload, the lease that is held may be much shorter than the configured TTL.
         let timeouts = Timeouts::for_ttl(self.ttl);
         self.timeouts = self.valid_until().map_or(timeouts, |until| timeouts.within(until.since(now)));
@@ -364,23 +375,29 @@ impl Lease {
         let is_held = self.state.hold().is_some();
         if intent.is_acquiring() && discriminant(&intent) != discriminant(&self.intent) && !is_held {
             self.wait = Wait::new(now);
+            self.candidacy.end_wait();
             self.next_query_at = now;
             if matches!(self.state, State::Idle) {
                 // No query has been sent lately, so earlier failures are stale.
                 self.failing_since = None;
-                self.outage.take_if(|_| self.intent == Intent::Release);
+                self.outage.take_if(|_| self.intent.is_releasing());
             }
+        }
+        match (self.intent, intent) {
+            (Intent::Preempt(..), Intent::Prepare(_)) => self.next_query_at = now,
+            (_, Intent::Release) => self.candidacy = Candidacy::default(),
+            _ => {}
         }
         self.intent = intent;
         let has_lapsed = matches!(self.state, State::Lapsed(_));
-        if (is_held && intent == Intent::Release) || (has_lapsed && intent != Intent::Keep) {
+        if (is_held && intent.is_releasing()) || (has_lapsed && intent != Intent::Keep) {
             info!("({}) releasing the lease", self.name);
             self.state.give_up();
             self.abandon_query(now);
         }
     }
 
-    fn next_query(&mut self, new_id: impl FnOnce() -> LeaseId) -> Query {
+    fn next_query(&mut self, now: Instant, new_id: impl FnOnce() -> LeaseId) -> Query {
         match &mut self.state {
             State::Held { hold, .. } | State::HeldWithoutEtcd(hold) => match &mut hold.extension {
                 Extension::Renew(id) => Query::Renew(*id),
@@ -388,15 +405,30 @@ impl Lease {
             },
             State::Lapsed(id) => Query::Renew(*id),
             State::Unconfirmed(id) => Query::Release(*id),
-            State::Idle if self.wait.blocked_by == BlockedBy::PriorityDelay => {
-                let id = new_id();
-                self.state = State::Unconfirmed(id);
-                Query::Acquire(id)
-            }
-            State::Idle => match self.intent {
-                Intent::Preempt(_, challenge) => Query::Challenge(new_id(), challenge),
-                Intent::Acquire(_) | Intent::Keep | Intent::Release => Query::ReadHolder,
-            },
+            State::Idle => self.next_query_without_lease(now, new_id),
+        }
+    }
+
+    fn next_query_without_lease(&mut self, now: Instant, new_id: impl FnOnce() -> LeaseId) -> Query {
+        let is_waiting = self.candidacy.is_waiting();
+        let priority_to_announce = match self.intent {
+            Intent::Prepare(priority) => Some(priority),
+            Intent::Acquire(_, priority) if is_waiting && !self.candidacy.is_announced() => Some(priority),
+            Intent::Acquire(..) | Intent::Preempt(..) | Intent::Keep | Intent::Release => None,
+        };
+        if let Some(priority) = priority_to_announce {
+            self.candidacy.record_announcement(now);
+            return Query::Announce(new_id(), priority);
+        }
+
+        if self.wait.blocked_by == BlockedBy::PriorityDelay && !is_waiting {
+            let id = new_id();
+            self.state = State::Unconfirmed(id);
+            return Query::Acquire(id);
+        }
+        match self.intent {
+            Intent::Preempt(_, challenge) => Query::Challenge(new_id(), challenge),
+            Intent::Acquire(..) | Intent::Prepare(_) | Intent::Keep | Intent::Release => Query::ReadHolder,
         }
     }
 
@@ -404,7 +436,7 @@ impl Lease {
     fn may_continue_without_etcd(&self) -> bool {
         self.on_loss != StoreLoss::Release
             && self.state.hold().is_some()
-            && matches!(self.intent, Intent::Acquire(_))
+            && matches!(self.intent, Intent::Acquire(..))
     }
 
     /// Returns when the node next takes the VIP, or extends its lifetime, without a grant from etcd.
@@ -413,7 +445,7 @@ impl Lease {
             Some(_) if !self.may_continue_without_etcd() => None,
             Some(until) => Some(until - self.local_lifetime() + LOCAL_EXTENSION_INTERVAL),
             None => {
-                let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Intent::Acquire(_));
+                let may_start = self.on_loss == StoreLoss::Vrrp && matches!(self.intent, Intent::Acquire(..));
                 self.failing_since.filter(|_| may_start).map(|since| since + LEADER_ELECTION_TIME)
             }
         }
@@ -497,7 +529,13 @@ impl Lease {
             (Query::Challenge(..), Response::HeldBy(node)) if is_preempting => {
                 self.record_challenge(now, node)
             }
-            (Query::ReadHolder | Query::Challenge(..), Response::Free) => self.record_free(now),
+            (Query::ReadHolder | Query::Challenge(..), Response::Free) => self.record_free(now, false),
+            (Query::ReadHolder, Response::Outranked) => self.record_free(now, true),
+            (Query::Announce(..), Response::Announced) => {
+                // The other candidates need about as long as this node for their announcements.
+                self.candidacy.record_announcement(now);
+                self.next_query_at = now;
+            }
             (Query::Acquire(_), Response::HeldBy(node)) if self.state.hold().is_some() => {
                 self.contest(now, node)
             }
@@ -519,7 +557,11 @@ impl Lease {
             // The etcd client never gives these responses to these queries.
             (Query::Acquire(_), Response::Free)
             | (Query::ReadHolder | Query::Challenge(..) | Query::Release(_), Response::Granted(_))
-            | (_, Response::Challenged(..) | Response::Records(_)) => {}
+            | (Query::Announce(..), _)
+            | (
+                _,
+                Response::Challenged(..) | Response::Records(_) | Response::Outranked | Response::Announced,
+            ) => {}
             // The lease never sends these queries.
             (
                 Query::ListRecords
@@ -555,30 +597,34 @@ impl Lease {
         let since = self.outage.as_ref().map_or(now, |(since, _)| *since);
         self.outage = Some((since, error.clone()));
         self.wait.blocked_by = BlockedBy::Outage(error);
-        self.failing_since.get_or_insert(sent);
+        self.candidacy.end_wait();
+        // An announcement can precede the wait. Counting from it would lose the order of the skew times.
+        self.failing_since.get_or_insert(sent.max(self.wait.since));
         // When etcd recovers it restarts the TTL of every lease, including that of a dead node.
         if let Some(hold) = self.state.hold_mut() {
             hold.contested_since = None;
         }
     }
 
-    /// Schedules the acquisition of a free etcd lease, after a delay that lets higher-priority nodes go first. There is
-    /// no delay on the first query to etcd, because the VRRP election has just ordered the nodes by priority.
-    fn record_free(&mut self, now: Instant) {
-        let delay = match self.intent {
-            Intent::Acquire(delay) if self.wait.blocked_by != BlockedBy::FirstQuery => delay,
-            Intent::Acquire(_) | Intent::Preempt(..) | Intent::Keep | Intent::Release => Duration::ZERO,
-        };
+    /// Schedules the acquisition of a free etcd lease, after higher-priority nodes have had their turn. The skew time
+    /// does not apply on the first query to etcd, because it has just elapsed in the VRRP election.
+    fn record_free(&mut self, now: Instant, is_outranked: bool) {
+        self.next_query_at = now;
+        if let Intent::Acquire(skew, _) = self.intent {
+            let skew = if self.wait.blocked_by == BlockedBy::FirstQuery { Duration::ZERO } else { skew };
+            self.next_query_at = self.candidacy.record_free(now, skew, is_outranked);
+        }
         self.wait.blocked_by = BlockedBy::PriorityDelay;
-        self.next_query_at = now + delay;
     }
 
     fn record_holder(&mut self, now: Instant, node: String) {
-        if matches!(self.intent, Intent::Acquire(_)) && self.outlasts_a_lease(now, self.wait.since) {
-            self.next_query_at = now + SLOW_RETRY_INTERVAL;
-            if !std::mem::replace(&mut self.wait.is_holder_alive, true) {
-                warn!("({}) {node} holds the lease, but its adverts do not reach this node", self.name);
-            }
+        self.candidacy.end_wait();
+        // The polling does not slow down, or a lower-priority backup could find the lease free long before this node.
+        if matches!(self.intent, Intent::Acquire(..))
+            && self.outlasts_a_lease(now, self.wait.since)
+            && !std::mem::replace(&mut self.wait.is_holder_alive, true)
+        {
+            warn!("({}) {node} holds the lease, but its adverts do not reach this node", self.name);
         }
         self.wait.blocked_by = BlockedBy::Holder(node);
         self.outage = None;

@@ -2,13 +2,12 @@
 //! VIP.
 
 use proptest::prelude::*;
-use vrrpd_model::units::Priority;
 
 use super::*;
 
 const TTL: Duration = Duration::from_secs(6);
 const SKEW: Duration = Duration::from_millis(400);
-const ACQUIRE: Intent = Intent::Acquire(SKEW);
+const ACQUIRE: Intent = Intent::Acquire(SKEW, Priority::DEFAULT);
 
 fn at(ms: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + ms)
@@ -27,7 +26,19 @@ impl Fixture {
         Self::with(StoreLoss::Release)
     }
 
+    /// Returns a backup that has announced its priority when the master resigned, a skew time before time 0.
     fn with(on_loss: StoreLoss) -> Self {
+        let mut fixture = Self::unannounced(on_loss);
+        let (sent, intent) = (at(0) - SKEW, Intent::Prepare(Priority::DEFAULT));
+        let (query_id, query) =
+            fixture.lease.poll(sent, intent, &mut fixture.queries, || LeaseId(0)).unwrap();
+        assert_eq!(query, Query::Announce(LeaseId(0), Priority::DEFAULT));
+        fixture.lease.handle_reply(sent, QueryReply { query_id, sent, response: Response::Announced });
+        assert_eq!(fixture.lease.deadline(), None);
+        fixture
+    }
+
+    fn unannounced(on_loss: StoreLoss) -> Self {
         Self { lease: Lease::new("web", TTL, on_loss), queries: 0, leases: 0 }
     }
 
@@ -89,14 +100,30 @@ fn a_waiting_node_applies_its_priority_delay_when_the_lease_becomes_free() {
     assert_eq!(fixture.lease.blocked_by(), Some((at(0), &BlockedBy::Holder("10.0.0.1".to_owned()))));
     assert_eq!(fixture.respond(102, ACQUIRE, Response::Free), Query::ReadHolder);
     assert_eq!((fixture.step(503, ACQUIRE), fixture.lease.deadline()), (None, Some(at(504))));
-    assert_eq!(fixture.respond(504, ACQUIRE, held_by("10.0.0.3")), Query::Acquire(LeaseId(1)));
+    assert_eq!(fixture.respond(504, ACQUIRE, Response::Free), Query::ReadHolder);
+    assert_eq!(fixture.respond(506, ACQUIRE, held_by("10.0.0.3")), Query::Acquire(LeaseId(1)));
     assert_eq!(fixture.lease.valid_until(), None, "a higher-priority node was faster");
     assert_eq!(
-        fixture.respond(606, ACQUIRE, Response::Free),
+        fixture.respond(608, ACQUIRE, Response::Free),
         Query::Release(LeaseId(1)),
         "nothing is left behind"
     );
-    assert_eq!(fixture.respond(608, ACQUIRE, held_by("10.0.0.3")), Query::ReadHolder);
+    assert_eq!(fixture.respond(610, ACQUIRE, held_by("10.0.0.3")), Query::ReadHolder);
+}
+
+#[test]
+fn a_candidate_waits_for_other_announcements_and_briefly_for_a_better_candidate() {
+    for (response, acquires_at) in [(Response::Free, 206), (Response::Outranked, 506)] {
+        let mut fixture = Fixture::unannounced(StoreLoss::Release);
+        assert_eq!(fixture.respond(0, ACQUIRE, Response::Free), Query::ReadHolder);
+        let announcement = fixture.respond(2, ACQUIRE, Response::Announced);
+        assert_eq!(announcement, Query::Announce(LeaseId(1), Priority::DEFAULT));
+        let mut now = 4;
+        while fixture.respond(now, ACQUIRE, response.clone()) == Query::ReadHolder {
+            now = fixture.lease.deadline().unwrap().since(at(0)).as_millis().try_into().unwrap();
+        }
+        assert_eq!(now, acquires_at, "{response:?}");
+    }
 }
 
 #[test]
@@ -251,9 +278,13 @@ fn a_lost_response_never_counts_as_a_grant() {
     assert_eq!(fixture.lease.valid_until(), None);
     assert_eq!(fixture.respond(2_104, ACQUIRE, Response::Free), Query::Release(LeaseId(1)));
     assert_eq!(fixture.respond(2_106, ACQUIRE, Response::Free), Query::ReadHolder);
+    fixture.respond(2_108, ACQUIRE, Response::Announced);
+    for ms in [2_110, 2_508] {
+        assert_eq!(fixture.respond(ms, ACQUIRE, Response::Free), Query::ReadHolder);
+    }
     assert_eq!(
-        fixture.respond(2_508, ACQUIRE, Response::Granted(TTL)),
-        Query::Acquire(LeaseId(2)),
+        fixture.respond(2_510, ACQUIRE, Response::Granted(TTL)),
+        Query::Acquire(LeaseId(3)),
         "a number is never used again"
     );
     assert!(fixture.lease.valid_until().is_some());
@@ -425,8 +456,8 @@ fn a_preempting_node_challenges_the_master_and_waits_for_it_to_step_down() {
     // The lower-priority master has stopped advertising, so the lease is acquired normally.
     let mut fixture = Fixture::new();
     fixture.respond(0, replace, held_by("10.0.0.1"));
-    assert_eq!(fixture.respond(3_000, ACQUIRE, Response::Free), Query::ReadHolder);
-    assert_eq!(fixture.respond(3_002, ACQUIRE, Response::Granted(TTL)), Query::Acquire(LeaseId(2)));
+    assert_eq!(fixture.respond(1_000, ACQUIRE, Response::Free), Query::ReadHolder);
+    assert_eq!(fixture.respond(1_002, ACQUIRE, Response::Granted(TTL)), Query::Acquire(LeaseId(2)));
 }
 
 #[test]
@@ -452,6 +483,8 @@ fn any_response() -> impl Strategy<Value = Response> {
     let challenger = Challenger { address: [10, 0, 0, 9].into(), challenge: claim };
     prop_oneof![
         Just(Response::Free),
+        Just(Response::Outranked),
+        Just(Response::Announced),
         Just(held_by("10.0.0.9")),
         Just(unknown()),
         Just(Response::Records(Vec::new())),

@@ -2,6 +2,7 @@
 //!
 //! [`Lease`] decides which query to send and until when the VIP may stay. [`etcd`] translates queries into etcd's API.
 
+mod candidacy;
 pub mod etcd;
 mod machine;
 mod probe;

@@ -131,7 +131,8 @@ impl EtcdProbe {
         if let Response::Failed(error) = &reply.response {
             self.record_failure(now, takeover, error.clone());
         } else {
-            let is_unleased = reply.response == Response::Free && self.master_down.is_some();
+            let is_unleased =
+                matches!(reply.response, Response::Free | Response::Outranked) && self.master_down.is_some();
             self.free = is_unleased.then(|| (self.free.map_or(now, |(first, _)| first), now));
             self.record_success(now + if self.is_holder { HOLDER_INTERVAL } else { INTERVAL }, takeover);
         }
@@ -185,9 +186,12 @@ fn etcd_responds(lease: &Lease) -> bool {
 #[cfg(test)]
 mod tests {
     use vrrpd_model::config::StoreLoss;
+    use vrrpd_model::units::Priority;
 
     use super::*;
     use crate::takeover::lease::Intent;
+
+    const ACQUIRE: Intent = Intent::Acquire(Duration::ZERO, Priority::DEFAULT);
 
     fn new_id() -> LeaseId {
         LeaseId(9)
@@ -243,12 +247,11 @@ mod tests {
         let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
-        let acquire = Intent::Acquire(Duration::ZERO);
         for (seconds, response, has_error) in [
             (1, Response::Failed("a certificate".to_owned()), true),
             (2, Response::HeldBy("10.0.0.1".to_owned()), false),
         ] {
-            let (to, _) = lease.poll(at(seconds), acquire, &mut next_id, || LeaseId(1)).unwrap();
+            let (to, _) = lease.poll(at(seconds), ACQUIRE, &mut next_id, || LeaseId(1)).unwrap();
             assert_eq!(probe.poll(at(seconds), &lease, &mut next_id, new_id), None);
             assert!(probe.error().is_some());
             lease.handle_reply(at(seconds), QueryReply { query_id: to, sent: at(seconds), response });
@@ -262,8 +265,11 @@ mod tests {
         let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let ttl = Duration::from_secs(60);
         let mut lease = Lease::new("web", ttl, StoreLoss::Release);
+        let early = at(0) - Duration::from_secs(1);
+        let (to, _) = lease.poll(early, Intent::Prepare(Priority::DEFAULT), &mut next_id, new_id).unwrap();
+        lease.handle_reply(early, QueryReply { query_id: to, sent: early, response: Response::Announced });
         for response in [Response::Free, Response::Granted(ttl)] {
-            let (to, _) = lease.poll(at(0), Intent::Acquire(Duration::ZERO), &mut next_id, new_id).unwrap();
+            let (to, _) = lease.poll(at(0), ACQUIRE, &mut next_id, new_id).unwrap();
             assert_eq!(probe.poll(at(0), &lease, &mut next_id, new_id), None);
             lease.handle_reply(at(0), QueryReply { query_id: to, sent: at(0), response });
         }
@@ -286,7 +292,7 @@ mod tests {
         let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
-        for intent in [Intent::Acquire(Duration::ZERO), Intent::Release] {
+        for intent in [ACQUIRE, Intent::Release] {
             lease.poll(at(1), intent, &mut next_id, || LeaseId(1));
             assert_eq!(probe.poll(at(1), &lease, &mut next_id, new_id), None);
             assert!(probe.error().is_some(), "{intent:?}");

@@ -62,6 +62,9 @@ pub enum Query {
     /// Requests that the lease holder step down. The request is attached to a short etcd lease with this ID,
     /// so it expires by itself.
     Challenge(LeaseId, Challenge),
+    /// Announces that this node competes for the lease with this priority. The announcement is attached to an etcd lease
+    /// with this ID, so it expires by itself.
+    Announce(LeaseId, Priority),
     /// Lists the nodes that etcd records as possibly running services.
     ListRecords,
     /// Records in etcd that this node may be running services, if it holds this lease.
@@ -91,6 +94,10 @@ impl Query {
 pub enum Response {
     /// No node holds the etcd lease.
     Free,
+    /// No node holds the etcd lease, but another one competes for it and would win a VRRP election against this node.
+    Outranked,
+    /// etcd has stored this node's announcement, or never will because the etcd role does not permit it.
+    Announced,
     /// The named node holds the etcd lease, and its lease ID is not the one in the query.
     HeldBy(String),
     /// This node holds the etcd lease for this long, counted from when the query was sent.

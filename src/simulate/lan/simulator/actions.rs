@@ -242,9 +242,18 @@ impl<W: Observer> Lan<W> {
         let worker = *worker;
         match command {
             FenceCommand::Call(id, node, task) => {
-                fence_calls.push(FenceCall { id: *id, node: node.name.clone(), task: *task });
+                fence_calls.push(FenceCall {
+                    id: *id,
+                    node: node.name.clone(),
+                    task: *task,
+                    has_cut_power: false,
+                });
                 if behavior != AgentBehavior::Hangs {
-                    self.queue.push(self.now + FENCE_DURATION, host, Scheduled::Fence(worker, *id));
+                    self.queue.push(
+                        self.now + fence_step_time(behavior),
+                        host,
+                        Scheduled::Fence(worker, *id),
+                    );
                 }
             }
             FenceCommand::Signal(_, AgentSignal::Term) | FenceCommand::TimedOut(_)
@@ -266,21 +275,36 @@ impl<W: Observer> Lan<W> {
         if matches!(state, HostState::Off | HostState::Suspended) || *current != worker {
             return;
         }
-        let FenceCall { node, task, .. } = fence_calls.remove(at);
+        let call = fence_calls.remove(at);
         let is_target = |host: &Host| {
-            host.model.takeovers.iter().any(|one| one.fence.as_ref().is_some_and(|fences| fences.own == node))
+            host.model
+                .takeovers
+                .iter()
+                .any(|one| one.fence.as_ref().is_some_and(|fences| fences.own == call.node))
         };
         let target = self.hosts.iter().position(is_target);
-        let status = match (self.fence_agents, target, task) {
+        let status = match (self.fence_agents, target, call.task) {
             (AgentBehavior::Fails, ..) | (_, None, _) => 1,
             (AgentBehavior::FalseSuccess, _, AgentAction::Status) => IS_OFF,
             (AgentBehavior::FalseSuccess, ..) => 0,
             (_, Some(target), AgentAction::Status) if self.hosts[target].state == HostState::Off => IS_OFF,
             (_, Some(_), AgentAction::Status) => 0,
-            (_, Some(target), task) => {
+            (_, Some(target), task) if task == AgentAction::On || call.has_cut_power => {
+                self.queue.push(self.now + BOOT_DURATION, target, Scheduled::Power);
+                0
+            }
+            (behavior, Some(target), task) => {
                 self.fence_count += 1;
                 // Cannot fail, because `target` is a valid index.
                 let _ = self.crash(target);
+                if task == AgentAction::Reboot && matches!(behavior, AgentBehavior::Slow(_)) {
+                    self.hosts[host].fence_calls.push(FenceCall { has_cut_power: true, ..call });
+                    return self.queue.push(
+                        self.now + fence_step_time(behavior),
+                        host,
+                        Scheduled::Fence(worker, id),
+                    );
+                }
                 if task == AgentAction::Reboot {
                     self.queue.push(self.now + BOOT_DURATION, target, Scheduled::Power);
                 }
@@ -399,4 +423,9 @@ impl<W: Observer> Lan<W> {
 /// Returns the simulator event that delivers an etcd `response` to the VRRP process that sent `query`.
 fn etcd_response(worker: u32, query: &EtcdQuery, sent: Instant, response: Response) -> Scheduled {
     Scheduled::Input(Input::EtcdResponse(worker, QueryReply { query_id: query.id, sent, response }))
+}
+
+/// Returns the time that a fence agent needs to switch the power once.
+fn fence_step_time(behavior: AgentBehavior) -> Duration {
+    if let AgentBehavior::Slow(time) = behavior { time } else { FENCE_DURATION }
 }

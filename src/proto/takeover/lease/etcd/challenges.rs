@@ -53,7 +53,7 @@ pub(super) fn reservation(range: &RangeResponse, subject: Subject<'_>) -> Option
 }
 
 /// Returns the nodes whose preemption requests are in the etcd response `range`, ignoring malformed values.
-fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Challenger> {
+pub(super) fn parse(range: &RangeResponse, subject: Subject<'_>) -> impl Iterator<Item = Challenger> {
     range.kvs.iter().filter(move |entry| holder::is_challenge(entry, subject)).filter_map(|entry| {
         let value = entry.value.decode()?;
         let (priority, address) = value.split_once(' ')?;
@@ -162,6 +162,30 @@ mod tests {
         }
     }
 
+    /// Checks the view of node 10.0.0.2.
+    #[test]
+    fn an_announcement_outranks_a_worse_one_but_is_no_challenge() {
+        let announced = |last: u8, priority: u8| {
+            let key = format!("/vrrpd/web/holder/candidate/10.0.0.{last}");
+            found(&key, &format!("candidate {priority} 10.0.0.{last}"), 78)
+        };
+        let range = |kvs: &[String]| (200, format!(r#"{{"header":{{}},"kvs":[{}]}}"#, kvs.join(",")));
+        for (other, want) in [
+            (announced(1, 101), Response::Outranked),
+            (announced(3, 100), Response::Outranked),
+            (announced(1, 100), Response::Free),
+            (announced(3, 99), Response::Free),
+            (announced(3, 0), Response::Free),
+        ] {
+            let response = run_with(Query::ReadHolder, &[range(&[announced(2, 100), other.clone()])]).0;
+            assert_eq!(response, want, "{other}");
+        }
+
+        let alive = (200, r#"{"result":{"header":{},"TTL":"6"}}"#.to_owned());
+        let held = range(&[found("/vrrpd/web/holder", "10.0.0.2", 77), announced(3, 200)]);
+        assert_eq!(run_with(Query::Renew(LeaseId(77)), &[alive, held]).0, Response::Granted(TTL));
+    }
+
     /// Checks that a node can hold the lease if its etcd role grants only the key `/vrrpd/web/holder`. Roles that were
     /// set up before vrrpd used further keys for preemption must keep working.
     #[test]
@@ -175,6 +199,8 @@ mod tests {
         let (response, _) = run_with(Query::Renew(LeaseId(77)), &[alive, denied(), (200, range)]);
         assert_eq!(response, Response::Granted(TTL));
         let granted = (200, r#"{"header":{},"ID":"77","TTL":"6"}"#.to_owned());
+        let announcement = Query::Announce(LeaseId(77), Priority::DEFAULT);
+        assert_eq!(run_with(announcement, &[granted.clone(), denied()]).0, Response::Announced);
         let taken = (200, r#"{"succeeded":true}"#.to_owned());
         let (response, last) = run_with(Query::Acquire(LeaseId(77)), &[granted, denied(), taken]);
         assert_eq!(response, Response::Granted(TTL));

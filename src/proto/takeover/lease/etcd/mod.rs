@@ -4,9 +4,11 @@
 //! |--|--|--|
 //! | `/vrrpd/NAME/holder` | The holder's address | The holder's lease |
 //! | `/vrrpd/NAME/holder/ADDRESS` | A challenge: `PRIORITY ADDRESS`, followed by ` ordered` if manual | 4 s |
+//! | `/vrrpd/NAME/holder/candidate/ADDRESS` | An announcement: `candidate PRIORITY ADDRESS` | The lease TTL |
 //! | `/vrrpd/NAME/mark/NODE` | A fencing record: the lease ID in decimal | Until deleted |
 
 mod api;
+mod candidates;
 mod challenges;
 mod error;
 mod fencing_records;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::api::{Api, Compare, Op, Post, Range, RangeResponse, Relation, Txn};
 use super::error::{Kind, Result};
-use super::{Subject, challenges, fencing_records, holder};
+use super::{Subject, candidates, challenges, fencing_records, holder};
 use crate::takeover::lease::{LeaseId, Query, Response};
 
 /// The response to an etcd query, with the fencing token if this node holds the lease.
@@ -24,6 +24,10 @@ fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outc
         Query::Renew(id) => return renew(api, subject, id),
         Query::ReadHolder => read_holder(api, subject)?,
         Query::Challenge(id, challenge) => challenges::write(api, subject, id, challenge)?,
+        Query::Announce(id, priority) => {
+            candidates::write(api, subject, id, priority)?;
+            Response::Announced
+        }
         Query::ListRecords => Response::Records(fencing_records::list(api, subject)?),
         Query::WriteRecord(id) => Response::Records(fencing_records::write(api, subject, id)?),
         Query::CreateRecord(id) => Response::Records(fencing_records::create(api, subject, id)?),
@@ -42,6 +46,7 @@ fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response> {
     let range = holder::read(api, subject)?;
     Ok(match (holder::response(&range, subject), challenges::reservation(&range, subject)) {
         (Response::Free, Some(challenger)) => Response::HeldBy(challenger.address.to_string()),
+        (Response::Free, None) if candidates::is_outranked(&range, subject) => Response::Outranked,
         (response, _) => response,
     })
 }
