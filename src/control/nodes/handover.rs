@@ -18,7 +18,8 @@ use super::view::NodeView;
 
 /// Limit on the instances and sync groups that a refusal names.
 const MAX_REFUSALS_SHOWN: usize = 20;
-const MIN_ADVERT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Long enough for the conflict with a master to end, if that master has just stopped.
+const MIN_ADVERT_TIMEOUT: Duration = Duration::from_secs(6);
 /// Allowance for a late advert, and for the time until it shows in the status.
 const ADVERT_MARGIN: Duration = Duration::from_secs(1);
 

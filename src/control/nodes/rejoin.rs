@@ -43,7 +43,24 @@ impl<'a> Rejoin<'a> {
 
         // A reload may just have restarted the master's instance.
         let mut electable = self.peers(router).filter(|peer| peer.report.is_electable());
-        electable.find_map(|peer| self.refuse_beside(router, peer))
+        electable
+            .find_map(|peer| self.refuse_beside(router, peer))
+            .or_else(|| self.refuse_beside_unpolled(router, own))
+    }
+
+    /// Refuses if this node rejects the adverts of a master that gives no report, as without `nodes`.
+    fn refuse_beside_unpolled(&self, router: &VirtualRouter<'a>, own: Member<'_>) -> Option<Forecast> {
+        let sender = own.report.master?;
+        let has_report = self.peers(router).any(|peer| self.topology.cluster().source(peer) == sender);
+        if !own.report.rejects_master || self.accepts_master || has_report {
+            return None;
+        }
+        Some(Forecast::Refused {
+            reason: format!(
+                "{sender} is MASTER, but this node rejects its adverts and would become MASTER too"
+            ),
+            remedy: "Correct the mismatch that `vrrpd status` names and reload, or add --force to go ahead anyway",
+        })
     }
 
     /// Refuses if this node cannot exchange adverts with `peer`, which is MASTER or can be elected.

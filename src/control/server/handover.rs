@@ -7,7 +7,7 @@ use vrrpd_proto::plan::ClusterFacts;
 
 use super::poll::Needs;
 use super::service::ControlService;
-use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, NodeView, ReloadQuery};
+use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, ReloadQuery};
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -21,7 +21,10 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
     {
         return answer;
     }
-    fresh_views(service).await.map_or(HandoverAnswer::Unverified, |views| query.answer(&views))
+    if !refresh_reports(service).await {
+        return HandoverAnswer::Unverified;
+    }
+    query.answer(&service.cache().known_nodes())
 }
 
 /// Returns an early answer if leaving maintenance is allowed and may end an outage, which a dead node must not prolong.
@@ -33,7 +36,7 @@ async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery)
     let until = Instant::now() + service.cache().description().advert_timeout;
     if any_instance(|one| one.is_listening() || one.no_master) {
         service.poll_nodes_briefly().await;
-        let answer = query.answer(&service.cache().node_views());
+        let answer = query.answer(&service.cache().known_nodes());
         if !matches!(answer, HandoverAnswer::Refused(_)) {
             return Some(answer);
         }
@@ -48,11 +51,15 @@ async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery)
 
 /// Polls all nodes, and answers `query` from their reports.
 pub async fn answer_reload_query(service: &ControlService, query: &ReloadQuery) -> ClusterFacts {
-    fresh_views(service).await.map_or_else(ClusterFacts::unavailable, |views| query.answer(&views))
+    if !refresh_reports(service).await {
+        return ClusterFacts::unavailable();
+    }
+    query.answer(&service.cache().node_views())
 }
 
-async fn fresh_views(service: &ControlService) -> Option<Vec<NodeView>> {
+/// Polls all nodes. Returns whether this node's own report is up to date.
+async fn refresh_reports(service: &ControlService) -> bool {
     let refresh = |needs| service.refresh(needs, Duration::ZERO);
     let (_, is_fresh) = tokio::join!(refresh(Needs::Nodes), refresh(Needs::Health(None)));
-    is_fresh.then(|| service.cache().node_views())
+    is_fresh
 }

@@ -147,6 +147,15 @@ impl StateCache {
         if self.nodes.is_enabled() { self.nodes.views(self.node_report()) } else { Vec::new() }
     }
 
+    /// Like [`Self::node_views`], but without `nodes` it returns the view of this node.
+    pub(crate) fn known_nodes(&self) -> Vec<NodeView> {
+        if self.nodes.is_enabled() {
+            self.node_views()
+        } else {
+            vec![self.nodes.own_view(self.node_report())]
+        }
+    }
+
     /// Returns the reply of `/v1/nodes`, or `None` without `nodes`.
     pub(crate) fn cluster(&self) -> Option<Arc<ClusterStatus>> {
         self.overview.get(&self.node_views())

@@ -726,6 +726,7 @@ impl<'a> Supervisor<'a> {
         match self.upgrade.next_step() {
             None => {}
             Some(_) if self.children.vrrp().needs_etcd_fallback() => return Err(UpgradeError::EtcdFallback),
+            Some(_) if self.commands.admin_state().is_unsaved() => return Err(UpgradeError::UnsavedState),
             Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
             Some(Step::Preview) => self.previews.request(Recipient::Upgrade),
             // The preflight check has accepted the configuration.

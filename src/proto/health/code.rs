@@ -61,6 +61,7 @@ pub enum Code {
     ProcessRestarting,
     ProcessUnresponsive,
     HistoryUnavailable,
+    StateNotSaved,
     NoStandby,
     ConfigDrift,
     SyscallBlocked,
@@ -114,6 +115,7 @@ impl Code {
         Self::ProcessRestarting,
         Self::ProcessUnresponsive,
         Self::HistoryUnavailable,
+        Self::StateNotSaved,
         Self::NoStandby,
         Self::ConfigDrift,
         Self::SyscallBlocked,
@@ -383,6 +385,12 @@ impl Code {
                 "History not saved",
                 "Free disk space or correct the permissions of the history file. Failover is not \
                  affected.",
+            ),
+            Self::StateNotSaved => (
+                "state_not_saved",
+                Warning,
+                "Maintenance state not saved",
+                "Free disk space or make the file system writable. vrrpd then saves the state by itself.",
             ),
             Self::NoStandby => (
                 "no_standby",

@@ -8,10 +8,12 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
-use tracing::warn;
+use tokio::time::sleep;
+use tracing::{info, warn};
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
 use vrrpd_host::{AtomicFile, sync_parent};
@@ -31,6 +33,8 @@ use crate::daemon::process::state_directory::{is_volatile, maintenance_path};
 const FORMAT: u32 = 1;
 /// The space that is reserved for one VRRP instance in the maintenance file.
 const BYTES_PER_INSTANCE: usize = 1024;
+/// Delay before a failed write is repeated.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The JSON format of the maintenance file, which other versions also read.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -64,6 +68,13 @@ pub(crate) enum AfterWrite {
     Nothing,
 }
 
+/// Why the maintenance file does not have the current state.
+struct WriteFailure {
+    since: Instant,
+    error: String,
+    retry_at: Instant,
+}
+
 /// The administrative state in memory, and the writes of its file that are in progress.
 pub(crate) struct AdminStore {
     file: PathBuf,
@@ -76,6 +87,7 @@ pub(crate) struct AdminStore {
     /// The version number of the administrative state that was last written to disk. The mutex also serializes writes.
     saved_version: Arc<Mutex<u64>>,
     writes: JoinSet<(AfterWrite, io::Result<()>)>,
+    failure: Option<WriteFailure>,
 }
 
 impl AdminStore {
@@ -101,11 +113,31 @@ impl AdminStore {
             version: 0,
             saved_version: Arc::default(),
             writes: JoinSet::new(),
+            failure: None,
         }
     }
 
-    /// Returns the warning for an ignored file, until the operator deletes it or sets a new state.
     pub(crate) fn problem(&self) -> Option<Problem> {
+        self.unsaved_state().or_else(|| self.ignored_file())
+    }
+
+    /// Whether a restart would begin or end a maintenance or `unmanage`, because the file cannot be written. The loss of
+    /// a switchover hold is harmless by comparison, and normal in a read-only container.
+    pub(crate) fn is_unsaved(&self) -> bool {
+        self.failure.is_some()
+            && (self.maintenance_keys().next().is_some() || !self.unmanaged.is_empty() || self.file.exists())
+    }
+
+    fn unsaved_state(&self) -> Option<Problem> {
+        let WriteFailure { since, error, .. } = self.failure.as_ref().filter(|_| self.is_unsaved())?;
+        let file = self.file.display();
+        let cause =
+            format!("Cannot write {file}: {error}; a restart of vrrpd would undo the last operator command");
+        Some(Problem::new(Code::StateNotSaved, ObjectKind::File, file, *since, cause))
+    }
+
+    /// Returns the warning for an ignored file, until the operator deletes it or sets a new state.
+    fn ignored_file(&self) -> Option<Problem> {
         let since = self.ignored_at.filter(|_| self.version == 0 && self.file.exists())?;
         let file = self.file.display();
         let cause = format!("{file} is damaged or unreadable, so any maintenance or `unmanage` has ended");
@@ -203,12 +235,39 @@ impl AdminStore {
         }));
     }
 
-    /// Waits until a write of the maintenance file has succeeded or failed. Cancel-safe.
+    /// Waits until a write of the maintenance file has succeeded or failed. A failed one is repeated. Cancel-safe.
     pub(crate) async fn next_write(&mut self) -> (AfterWrite, io::Result<()>) {
-        match self.writes.join_next().await {
+        if self.writes.is_empty()
+            && let Some(failure) = &self.failure
+        {
+            sleep(failure.retry_at.since(kernel::now())).await;
+            self.write(AfterWrite::Nothing);
+        }
+        let (then, result) = match self.writes.join_next().await {
             Some(Ok(done)) => done,
             Some(Err(error)) => (AfterWrite::Nothing, Err(error.into())),
             None => std::future::pending().await,
+        };
+        if !matches!(then, AfterWrite::Begin(_)) {
+            self.record_result(&result);
+        }
+        (then, result)
+    }
+
+    fn record_result(&mut self, result: &io::Result<()>) {
+        let (file, now) = (self.file.display(), kernel::now());
+        let earlier = self.failure.take();
+        match result {
+            Ok(()) if earlier.is_some() => info!("wrote {file} after a retry"),
+            Ok(()) => {}
+            Err(error) => {
+                if earlier.is_none() {
+                    warn!("Cannot write {file}: {error}");
+                }
+                let since = earlier.map_or(now, |earlier| earlier.since);
+                self.failure =
+                    Some(WriteFailure { since, error: error.to_string(), retry_at: now + RETRY_INTERVAL });
+            }
         }
     }
 
@@ -305,10 +364,12 @@ fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
     if !bytes.is_empty() {
         return write_temporary(file, bytes)?.commit_durably();
     }
-    match fs::remove_file(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.and_then(|()| sync_parent(file)),
+    // A read-only file system refuses to remove even a file that does not exist.
+    if file.try_exists()? {
+        fs::remove_file(file)?;
+        sync_parent(file)?;
     }
+    Ok(())
 }
 
 /// Writes `bytes` to the temporary file next to `file`.

@@ -5,7 +5,7 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::info;
 use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::config::{GlobalDefs, Model};
@@ -181,12 +181,13 @@ impl Commands {
     }
 
     fn execute(&mut self, command: OperatorCommand) -> Option<Request> {
-        let must_persist = matches!(
-            command.action,
+        let must_persist = match command.action {
+            // A full or read-only disk may be the very reason for the maintenance.
+            OperatorAction::EnterMaintenance { force: true, .. } => false,
             OperatorAction::EnterMaintenance { .. }
-                | OperatorAction::VerifiedHandover { maintenance: true, .. }
-                | OperatorAction::Service(ServiceAction::Unmanage)
-        );
+            | OperatorAction::VerifiedHandover { maintenance: true, .. } => !command.info.until_boot,
+            action => action == OperatorAction::Service(ServiceAction::Unmanage),
+        };
         if must_persist {
             // These states must survive a reboot, so the command starts only if its result can be saved.
             self.admin_state.check_space(command);
@@ -201,12 +202,18 @@ impl Commands {
         match (then, failure) {
             (AfterWrite::Begin(command), None) => return Some(Request::Vrrp(command)),
             (AfterWrite::Begin(command), Some(failure)) => {
-                self.reply(command.id, Outcome::Failed(failure + "; nothing was changed"));
+                let mut message = failure + "; nothing was changed";
+                if !matches!(command.action, OperatorAction::Service(_)) {
+                    message += ". Add --until-boot or --force to enter maintenance without storing it";
+                }
+                self.reply(command.id, Outcome::Failed(message));
             }
             (AfterWrite::Reply(id, mut outcome), failure) => {
                 if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, &failure)
                 {
-                    *text = format!("{text}\n{failure}; the change will be lost when vrrpd restarts");
+                    *text = format!(
+                        "{text}\nWarning: the state is not stored, and will be lost when vrrpd restarts. {failure}"
+                    );
                 } else if let Outcome::Done(text) = &mut outcome
                     && let Some(warning) = self.admin_state.reboot_warning()
                 {
@@ -214,8 +221,7 @@ impl Commands {
                 }
                 self.reply(id, outcome);
             }
-            (AfterWrite::Nothing, None) => {}
-            (AfterWrite::Nothing, Some(failure)) => warn!("{failure}"),
+            (AfterWrite::Nothing, _) => {}
         }
         None
     }

@@ -1,5 +1,6 @@
 //! With `nodes`, holds `switchover` and `maintenance` back until the other nodes have been polled, and their replies
-//! until the new master has reported the takeover.
+//! until the new master has reported the takeover. `maintenance off` is checked even without `nodes`, against what this
+//! node has observed itself.
 //!
 //! The control process polls. If it does not answer, a command continues as it would without `nodes`, except that
 //! `switchover --to` is refused.
@@ -90,8 +91,10 @@ impl PeerChecks {
         if !self.is_enabled && to.is_some() {
             return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
-        let is_checked = is_rejoin(command.action) || verified(command.action).is_some();
-        if !self.is_enabled || !is_checked {
+        let needs_reports = is_rejoin(command.action) || verified(command.action).is_some();
+        let is_checked =
+            command.action == OperatorAction::LeaveMaintenance || (self.is_enabled && needs_reports);
+        if !is_checked {
             return Some(Step::Execute(command));
         }
         self.targets.extend(to.map(|node| (command.id, node)));

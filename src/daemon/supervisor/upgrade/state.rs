@@ -80,6 +80,11 @@ pub(crate) enum UpgradeError {
          Complete the change in etcd or restore the file, and then run `vrrpd upgrade` again"
     )]
     EtcdFallback,
+    #[error(
+        "the maintenance file cannot be written, so an upgrade would undo the last operator command. Repair the disk, \
+         and then run `vrrpd upgrade` again"
+    )]
+    UnsavedState,
     #[error("cannot execute {version}: {source}")]
     Execute { version: String, source: io::Error },
 }

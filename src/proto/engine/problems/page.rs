@@ -163,7 +163,21 @@ impl ProblemView<'_> {
             self.time_of(&entry.info),
             &cause,
         );
-        Some(problem.affecting(self.names(members)))
+        let problem = problem.affecting(self.names(members));
+        if code == Code::Maintenance && self.rejects_master(members) {
+            return Some(problem.with_remedy(
+                "Correct the mismatch with the master and run `vrrpd reload` before you end the maintenance. Otherwise \
+                 both nodes become MASTER.",
+            ));
+        }
+        Some(problem)
+    }
+
+    /// Whether an instance or sync group sees another master, but follows none.
+    fn rejects_master(&self, members: &[Slot]) -> bool {
+        let mut instances = members.iter().map(|slot| &self.engine.instances[*slot]);
+        instances.clone().any(|instance| instance.conflicts().any(|(_, conflict)| conflict.shows_master()))
+            && !instances.any(|instance| instance.election().follows_a_master())
     }
 
     /// Returns the problems that an instance or sync group would have if it were not in maintenance.

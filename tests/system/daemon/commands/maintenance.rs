@@ -89,15 +89,71 @@ fn maintenance_that_is_rejected_or_cannot_be_stored_changes_nothing() {
         // A directory in place of the temporary file makes the write fail, as a full disk would.
         let file = node.directory().join("vrrp.pid.d/maintenance.new");
         fs::create_dir_all(file.join("full")).unwrap();
-        let (status, output) = run_command(&node, &["maintenance", "on", "web", "--force"]);
+        let (status, output) = run_command(&node, &["maintenance", "on", "web"]);
         assert_eq!(status, Some(1));
-        assert!(output.contains("nothing was changed"), "{output}");
+        assert!(output.contains("nothing was changed. Add --until-boot or --force"), "{output}");
         assert!(node.has_address(VIP));
         fs::remove_dir_all(&file).unwrap();
         run_ok(&node, &["maintenance", "on", "web", "--force", "--for", "2s"]);
         assert!(!node.has_address(VIP));
         lab.wait(LIMIT, "the maintenance expires", || node.has_address(VIP));
     });
+}
+
+#[test]
+fn maintenance_works_without_a_writable_disk_and_is_stored_later() {
+    for option in ["--force", "--until-boot"] {
+        let lab = Lab::new(2);
+        let first = lab.host(1).start_copy(&configuration("web", 200), &[]);
+        lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(VIP));
+        let second = lab.host(2).start(Program::Vrrpd, &configuration("web", 100));
+        second.wait_for_log("Startup complete");
+        run_ok(&second, &["wait", "web", "served"]);
+        let file = first.directory().join("vrrp.pid.d/maintenance");
+        let obstacle = file.with_extension("new");
+        fs::create_dir_all(obstacle.join("full")).unwrap();
+
+        let output = run_ok(&first, &["maintenance", "on", "web", option]);
+        assert!(output.contains("Warning: the state is not stored"), "{output}");
+        assert!(second.has_address(VIP) && !first.has_address(VIP));
+        let is_reported = || run_ok(&first, &["status"]).contains("state_not_saved");
+        assert!(is_reported());
+        let (status, output) = run_command(&first, &["upgrade"]);
+        assert!(status == Some(1) && output.contains("maintenance file cannot be written"), "{output}");
+
+        fs::remove_dir_all(&obstacle).unwrap();
+        lab.wait(LIMIT, "the state is stored", || file.exists() && !is_reported());
+        run_ok(&first, &["upgrade"]);
+        assert!(run_ok(&first, &["status"]).contains("in maintenance"));
+    }
+}
+
+#[test]
+fn without_nodes_maintenance_does_not_end_beside_a_master_whose_adverts_are_rejected() {
+    for (right, wrong) in [("vrrp_version 3", "vrrp_version 2"), ("id 51", "id 52")] {
+        let lab = Lab::new(2);
+        let master = start_single_master(&lab);
+        let healthy = configuration("web", 100);
+        let backup = lab.host(2).start(Program::Vrrpd, &healthy);
+        backup.wait_for_log("Startup complete");
+        run_ok(&backup, &["maintenance", "on", "web"]);
+        backup.write_configuration(&healthy.replace(right, wrong).replace("advert_int 0.1", "advert_int 1"));
+        run_ok(&backup, &["reload"]);
+        lab.wait(LIMIT, "the advice names the mismatch", || {
+            let status = run_ok(&backup, &["status"]);
+            status.contains("Correct the mismatch") && !status.contains("maintenance off")
+        });
+
+        let (status, output) = run_command(&backup, &["maintenance", "off", "web"]);
+        assert!(
+            status == Some(1) && output.contains("10.0.0.1 is MASTER, but this node rejects"),
+            "{output}"
+        );
+        // The command must not prolong an outage by more than the time until the conflict ends.
+        master.kill();
+        run_ok(&backup, &["maintenance", "off", "web"]);
+        lab.wait(LIMIT, "node 2 takes over", || backup.has_address(VIP));
+    }
 }
 
 #[test]
