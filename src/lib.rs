@@ -188,6 +188,7 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
             request,
             &request.options(options, daemon::running_options(options)),
             &daemon::control_socket(options),
+            daemon::read_etcd_versions,
         ),
         Action::Alive => daemon::alive(options).print(),
         Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)),

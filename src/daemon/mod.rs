@@ -21,6 +21,7 @@ pub use process::signals::{block_all as block_all_signals, unblock_all as unbloc
 pub use roles::run_role;
 pub use startup::run;
 pub use supervisor::upgrade::{PREFLIGHT_ARGUMENTS, run_preflight};
+pub use workers::etcd::read_versions as read_etcd_versions;
 
 /// Entry points for `tests/fuzz`. The daemon does not call them, so the linker leaves them out of its binary.
 #[doc(hidden)]

@@ -7,7 +7,7 @@ use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, Setti
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
-use vrrpd_model::config::{Command, Model};
+use vrrpd_model::config::{Authentication, Command, Model, Transport};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
@@ -160,6 +160,26 @@ impl Search<'_> {
             ("global_defs", keyword) if keyword.starts_with("enable_snmp_") => {
                 (Difference::SnmpReadOnly, "gives read-only SNMP access")
             }
+            ("vrrp_instance", "unicast_src_ip" | "mcast_src_ip")
+                if self.is_foreign_source(block, argument) =>
+            {
+                (
+                    Difference::ForeignSource,
+                    "is not an address of this host, so this node receives no adverts and becomes a second MASTER",
+                )
+            }
+            ("global_defs", "vrrp_strict")
+                if matches!(argument, "false" | "off" | "no") && self.has_password() =>
+            {
+                (
+                    Difference::StrictModeOff,
+                    "is on in keepalived 2.2 despite its argument, so such a node rejects the password that vrrpd sends",
+                )
+            }
+            ("vrrp_script", keyword) if keyword == timeout_keyword(block) && is_below_a_second(argument) => (
+                Difference::ShortScriptTime,
+                "gives the check less than a second to finish, whereas keepalived 2.2 gives it one",
+            ),
             ("vrrp_script", "init_fail") if self.has_weight(block.argument()) => (
                 Difference::InitFail,
                 "makes the check count as failed until it succeeds; keepalived ignores it",
@@ -183,6 +203,27 @@ impl Search<'_> {
             ),
             _ => return None,
         })
+    }
+
+    /// Whether a unicast instance would take part in the election with the source address `text`, which the host lacks.
+    fn is_foreign_source(&self, instance: &Setting, text: &str) -> bool {
+        let Ok(source) = text.parse() else { return false };
+        let Model { instances, statics, .. } = self.model;
+        let Some(instance) = instances.iter().find(|one| one.name == instance.argument()) else {
+            return false;
+        };
+        let is_static = statics.addresses.iter().any(|address| address.prefix.address() == source);
+
+        matches!(instance.transport, Transport::Unicast(_))
+            && instance.source == Some(source)
+            && !instance.track_source
+            && !is_static
+            && self.host.own_addresses().is_some_and(|own| !own.contains(source))
+    }
+
+    fn has_password(&self) -> bool {
+        let mut methods = self.model.instances.iter().map(|instance| &instance.authentication);
+        methods.any(|method| matches!(method, Authentication::Pass(_) | Authentication::Ah(_)))
     }
 
     /// Whether any instance tracks the `vrrp_script` with a weight.
@@ -385,6 +426,15 @@ fn error_text(diagnostic: ConfigDiagnostic<'_>, title: &str) -> String {
         Some(keyword) if problem.code == "unknown-keyword" => format!("{title} (did you mean `{keyword}`?)"),
         _ => title.to_owned(),
     }
+}
+
+/// Returns the keyword that limits the run time of a `vrrp_script`.
+fn timeout_keyword(script: &Setting) -> &'static str {
+    if script.child("timeout").is_some() { "timeout" } else { "interval" }
+}
+
+fn is_below_a_second(seconds: &str) -> bool {
+    seconds.parse::<f64>().is_ok_and(|seconds| seconds > 0.0 && seconds < 1.0)
 }
 
 fn is_script(block: &Setting, setting: &Setting) -> bool {

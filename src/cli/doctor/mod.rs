@@ -1,6 +1,7 @@
 //! `vrrpd doctor`: reads the configuration, has the host observed, and prints the diagnosis.
 
 mod allow;
+mod etcd;
 mod json;
 mod keepalived;
 mod migration;
@@ -26,6 +27,7 @@ use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
 
+use self::etcd::ReadEtcdVersions;
 use self::migration::Differences;
 use self::progress::Progress;
 use super::message::{MessageFormat, render_problems};
@@ -57,7 +59,12 @@ enum Error {
 
 /// Runs `vrrpd doctor`. The calling thread stays in the network namespace that it has examined. `socket` is the
 /// status socket of the daemon, which need not run.
-pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> Exit {
+pub fn run_doctor(
+    request: &DoctorRequest,
+    options: &Options,
+    socket: &Path,
+    read_etcd_versions: ReadEtcdVersions,
+) -> Exit {
     // Offline, because a missing interface or script must not prevent the other checks, and no agent must be run.
     let source = options.config.request(&options.file, Level::Offline);
     let diagnose = |model: Model| {
@@ -68,9 +75,13 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
             migration =
                 migration::find(&source, &model, running.as_ref(), options.name.is_installed_as_keepalived());
         }
-        examine(request, &model, migration, socket)
+        let mut report = examine(request, &model, migration, socket)?;
+        allow::apply(&mut report, &request.allowed, &source);
+        // Last, because it drops the privileges.
+        etcd::add_notes(&model, &mut report, read_etcd_versions);
+        Ok(report)
     };
-    let mut report = match load(request, options, &source).and_then(diagnose) {
+    let report = match load(request, options, &source).and_then(diagnose) {
         Ok(report) => report,
         Err(error) => {
             if request.json {
@@ -84,7 +95,6 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
             return Outcome::error(UNKNOWN, message).print();
         }
     };
-    allow::apply(&mut report, &request.allowed, &source);
     let output = if request.json {
         json::render(&report)
     } else {

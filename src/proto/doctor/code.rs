@@ -71,13 +71,12 @@ impl Code {
     }
 
     pub fn severity(self) -> Severity {
-        if matches!(
-            self,
-            Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::DirectorLoop | Self::Migration(_)
-        ) {
-            Severity::Warning
-        } else {
-            Severity::Error
+        match self {
+            Self::Migration(Difference::ForeignSource) => Severity::Error,
+            Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::DirectorLoop | Self::Migration(_) => {
+                Severity::Warning
+            }
+            _ => Severity::Error,
         }
     }
 

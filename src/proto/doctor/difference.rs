@@ -5,12 +5,15 @@ use super::definition::Definition;
 /// A difference that can affect a migration; see `docs/guides/migration-differences.md`. The most important come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
+    ForeignSource,
     ScriptNamesKeepalived,
     BothUnitsEnabled,
     UnitSetting,
+    StrictModeOff,
     ScriptStartsToRun,
     ScriptCannotRun,
     CheckCountsAfterRestart,
+    ShortScriptTime,
     StricterServerCheck,
     ConfigurationError,
     IptablesUnused,
@@ -23,13 +26,16 @@ pub enum Difference {
 }
 
 impl Difference {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
+        Self::ForeignSource,
         Self::ScriptNamesKeepalived,
         Self::BothUnitsEnabled,
         Self::UnitSetting,
+        Self::StrictModeOff,
         Self::ScriptStartsToRun,
         Self::ScriptCannotRun,
         Self::CheckCountsAfterRestart,
+        Self::ShortScriptTime,
         Self::StricterServerCheck,
         Self::ConfigurationError,
         Self::IptablesUnused,
@@ -45,7 +51,8 @@ impl Difference {
     pub fn outlasts_migration(self) -> bool {
         matches!(
             self,
-            Self::ScriptNamesKeepalived
+            Self::ForeignSource
+                | Self::ScriptNamesKeepalived
                 | Self::BothUnitsEnabled
                 | Self::ScriptCannotRun
                 | Self::CheckCountsAfterRestart
@@ -54,6 +61,14 @@ impl Difference {
 
     pub(super) fn definition(self) -> Definition {
         match self {
+            Self::ForeignSource => Definition {
+                name: "foreign-source",
+                title: "unicast_src_ip is not an address of this host",
+                explanation: "The node receives no unicast adverts at an address that it does not have. keepalived \
+                              2.2 keeps such an instance in FAULT, so the site works, but without a standby. vrrpd \
+                              and keepalived 2.4 become MASTER beside the other node.",
+                remedy: "Set `unicast_src_ip` to this node's own address, and list the other nodes in `unicast_peer`.",
+            },
             Self::ScriptNamesKeepalived => Definition {
                 name: "script-names-keepalived",
                 title: "a script stops or queries keepalived by name",
@@ -79,6 +94,14 @@ impl Difference {
                          Then run `systemctl daemon-reload`, and `systemctl reenable` for each enabled unit whose \
                          [Install] section you changed.",
             },
+            Self::StrictModeOff => Definition {
+                name: "strict-mode-off",
+                title: "keepalived 2.2 turns strict mode on despite the argument",
+                explanation: "keepalived 2.2 ignores the argument of `vrrp_strict`, and in strict mode it ignores \
+                              `authentication`. vrrpd uses the password, so a mixed pair has two masters.",
+                remedy: "With keepalived 2.2, remove the `authentication` blocks on all nodes before you migrate. They \
+                         have no effect there.",
+            },
             Self::ScriptStartsToRun => Definition {
                 name: "script-starts-to-run",
                 title: "vrrpd runs a script that keepalived skips",
@@ -102,6 +125,13 @@ impl Difference {
                               ignoring them. After the next restart their failures count, and can put the node into \
                               FAULT.",
                 remedy: "Repair or remove the check before the next restart; `vrrpd status` shows why it fails.",
+            },
+            Self::ShortScriptTime => Definition {
+                name: "short-script-time",
+                title: "a check has less than a second to finish",
+                explanation: "keepalived 2.2 gives a check at least one second. vrrpd, like keepalived 2.4, applies a \
+                              shorter `timeout`, or `interval` if there is no `timeout`, so a slow check fails.",
+                remedy: "Set `timeout 1` in the `vrrp_script`, unless the check always finishes sooner.",
             },
             Self::StricterServerCheck => Definition {
                 name: "stricter-server-check",

@@ -9,8 +9,10 @@ mod client;
 mod resolver;
 mod secrets;
 mod transport;
+mod version;
 mod worker;
 
 pub(crate) use secrets::time_until_tried;
 pub(super) use transport::parse_response;
+pub use version::read_versions;
 pub(crate) use worker::run;

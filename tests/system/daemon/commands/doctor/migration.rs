@@ -24,6 +24,7 @@ const CONFIGURATION: &str = r#"
 global_defs {
     script_user root
     vrrp_iptables => iptables-unused
+    vrrp_strict off => strict-mode-off
     vrrp_notify_fifo DIR/fifo => fifo-alerts
     lvs_notify_fifo DIR/lvs
     enable_snmp_vrrp => snmp-read-only
@@ -41,6 +42,8 @@ vrrp_script stops {
 vrrp_script bare {
     script "test Tr0ub4dor" => script-starts-to-run
     user daemon
+    interval 0.5
+    timeout 0.4 => short-script-time
     init_fail
 }
 vrrp_script crlf {
@@ -56,6 +59,14 @@ vrrp_instance web {
     interface eth0
     virtual_router_id 51
     priorty 100 => configuration-error
+    unicast_src_ip 10.0.0.2 => foreign-source
+    unicast_peer {
+        10.0.0.3
+    }
+    authentication {
+        auth_type PASS
+        auth_pass pass
+    }
     virtual_ipaddress {
         10.0.0.100/24
     }
@@ -166,7 +177,8 @@ impl Site {
         let found =
             findings.map(|one| format!("{} {}:{}", one["code"], one["file"], one["line"]).replace('"', ""));
         assert_eq!(found.collect::<BTreeSet<_>>(), self.expected, "{json}");
-        assert_eq!(status, Some(i32::from(!self.expected.is_empty())), "{json}");
+        let has_error = self.expected.iter().any(|finding| finding.starts_with("foreign-source"));
+        assert_eq!(status, Some(if has_error { 2 } else { i32::from(!self.expected.is_empty()) }), "{json}");
         assert!(!json.to_string().contains(SECRET), "{json}");
         json
     }
@@ -284,4 +296,26 @@ fn a_script_that_stops_keepalived_is_reported_unless_the_daemon_has_that_name() 
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_unicast_source_of_another_host_is_an_error_before_and_after_the_migration() {
+    let unicast = |source: &str, more: &str| {
+        let lines = format!("unicast_src_ip {source}\nunicast_peer {{\n10.0.0.3\n}}\n{more}");
+        Protocol::V3.configuration(1, HIGH, &[&lines])
+    };
+    let mut site = Site::new();
+    let statics = "static_ipaddress {\n10.0.0.2/24 dev eth0\n}\n".to_owned();
+    for healthy in
+        [unicast("10.0.0.1", ""), unicast("10.0.0.2", "track_src_ip"), statics + &unicast("10.0.0.2", "")]
+    {
+        site.write("daemon.conf", &healthy);
+        site.assert_findings(site.directory.path());
+    }
+
+    let configuration = site.write("daemon.conf", &unicast("10.0.0.2 => foreign-source", ""));
+    site.assert_findings(site.directory.path());
+    let node = site.lab.host(1).start(Program::Vrrpd, &configuration);
+    node.wait_for_log("Startup complete");
+    site.assert_findings(node.directory());
 }
