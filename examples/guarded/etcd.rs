@@ -23,7 +23,7 @@ impl Etcd {
         for host in hosts {
             let mut member = Command::new("etcd");
             member.args(["--name", &name(host), "--initial-cluster", &all.join(","), "--log-level", "error"]);
-            member.arg("--data-dir").arg(directory.join(name(host)));
+            member.arg("--pre-vote").arg("--data-dir").arg(directory.join(name(host)));
             for (kind, port) in [("client", 2379), ("peer", 2380)] {
                 let (url, prefix) =
                     (url(host, port), if kind == "peer" { "initial-advertise" } else { "advertise" });

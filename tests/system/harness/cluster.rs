@@ -167,7 +167,7 @@ impl EtcdCluster {
             let url = |port| format!("http://10.0.0.{number}:{port}");
             let mut command = Command::new("etcd");
             command.args(["--name", &format!("e{number}"), "--logger", "zap", "--initial-cluster", &peers]);
-            command.args(["--initial-cluster-token", name]);
+            command.args(["--initial-cluster-token", name, "--pre-vote"]);
             command.arg("--data-dir").arg(data.path().join(number.to_string()));
             command.args(["--listen-client-urls", &url(2379), "--advertise-client-urls", &url(2379)]);
             command.args(["--listen-peer-urls", &url(2380), "--initial-advertise-peer-urls", &url(2380)]);
@@ -179,7 +179,7 @@ impl EtcdCluster {
     }
 
     /// Waits until every member has joined. One that starts late can cause an election, which extends all leases.
-    fn wait_for_members(lab: &Lab) {
+    pub(crate) fn wait_for_members(lab: &Lab) {
         for number in ETCD_NODES {
             let retry = "--max-time 10 --retry 30 --retry-delay 1 --retry-connrefused";
             lab.host(number)

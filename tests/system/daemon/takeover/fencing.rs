@@ -22,7 +22,7 @@ const ADDRESS: &str = "10.0.0.100/24";
 const LIMIT: Duration = Duration::from_secs(40);
 
 /// A resource agent whose service is a process that outlives the daemon.
-const SERVICE: &str = r#"
+pub(super) const SERVICE: &str = r#"
 pid=$OCF_RESKEY_directory/$OCF_RESOURCE_INSTANCE.pid
 runs() { [ -e "$pid" ] && kill -0 "$(cat "$pid")" 2>/dev/null; }
 case $1 in

@@ -47,6 +47,33 @@ fn a_switchover_succeeds_while_the_first_etcd_endpoint_is_down() {
 }
 
 #[test]
+fn a_hung_first_etcd_member_does_not_delay_a_switchover() {
+    // With this TTL, each new client process would wait 2.5 s for the hung member.
+    let long_lease =
+        |_, priority| configuration(priority, "release").replace("on_store_loss", "ttl 30\n on_store_loss");
+    let cluster = Cluster::of(long_lease);
+    cluster.etcd.signal([0], Signal::SIGSTOP);
+    // Allow time for an election in etcd, and for the backup's next probe to find another member.
+    cluster.assert_holder_stays(Duration::from_secs(14), 0);
+    let started_at = Instant::now();
+    let (status, output) = run_command(&cluster.nodes[0], &["switchover", "web"]);
+    assert_eq!(status, Some(0), "{output}");
+    let times = cluster.wait_for_holder(1, started_at);
+    assert!(times.split_brain.is_zero() && times.outage < Duration::from_millis(1_800), "{times:?}");
+}
+
+#[test]
+fn doctor_mentions_pre_vote_only_for_etcd_3_4() {
+    let cluster = Cluster::new();
+    let is_3_4 = cluster.lab.host(1).output("etcd --version").contains("etcd Version: 3.4.");
+    let node = &cluster.nodes[1];
+    let arguments = format!("-r {}/vrrp.pid doctor --for 2s", node.directory().display());
+    let output = node.host().output(&format!("{} {arguments}", env!("CARGO_BIN_EXE_vrrpd")));
+    assert_eq!(output.contains("--pre-vote"), is_3_4, "{output}");
+    assert!(output.contains("0 errors, 0 warnings"), "{output}");
+}
+
+#[test]
 fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     let right = configuration(100, "release");
     let wrong = right.replace(":2379", ":2378");

@@ -8,6 +8,8 @@ mod fencing;
 mod guarantees;
 mod lease_preempt;
 mod leases;
+mod random_faults;
 pub(crate) mod real_agents;
 mod service_commands;
 pub(crate) mod services;
+mod three_nodes;
