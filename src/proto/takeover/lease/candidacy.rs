@@ -49,7 +49,7 @@ impl Candidacy {
         let earliest = turn.max(announced + ANNOUNCEMENT_TIME);
         let acquire_at = if is_outranked { earliest + DEFERENCE_TIME } else { earliest };
         if now >= acquire_at {
-            // Whoever acquires the lease deletes all announcements.
+            // The node that acquires the lease deletes all announcements.
             *self = Self::default();
             return now;
         }
