@@ -3,7 +3,7 @@
 
     [UNITS="deb rpm vrrpd"] [STEPS="late_interface ..."] tests/guest/drop_ins.py PATH_TO_VRRPD
 
-Needs root and the packages user-mode-linux, kmod, busybox-static and systemd.
+Needs root and the packages user-mode-linux, kmod, busybox-static, sudo and systemd.
 """
 
 import os
@@ -24,12 +24,16 @@ SCRIPTS = {
     "exhaust-memory": "tail /dev/zero > /dev/null 2>&1 &",
     # The `chroot` call is not in @system-service.
     "try-chroot": "chroot / true; echo $? > /run/site/status",
+    "try-sudo": "sudo -n true; echo $? > /run/site/status",
 }
 
+AS_USER_DAEMON = ("User=daemon", "AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW", "RuntimeDirectory=site",
+                  'Environment="DAEMON_ARGS=-p /run/site/main.pid -r /run/site/vrrp.pid"')
 
-def configuration(interface="eth0", notify_master=None):
+
+def configuration(interface="eth0", notify_master=None, script_user="root"):
     """Returns the configuration of an address owner, which is MASTER at once."""
-    notify = f"notify_master /usr/local/bin/{notify_master} root" if notify_master else ""
+    notify = f"notify_master /usr/local/bin/{notify_master} {script_user}" if notify_master else ""
     return f"""
 vrrp_instance web {{
     interface {interface}
@@ -137,9 +141,16 @@ def read_only_system(guest, unit):
 
 
 def other_user(guest, unit):
-    unit.install("User=daemon", "AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW", "RuntimeDirectory=site",
-                 'Environment="DAEMON_ARGS=-p /run/site/main.pid -r /run/site/vrrp.pid"')
+    unit.install(*AS_USER_DAEMON)
     expect_new_directory(guest, unit)
+
+
+def other_user_with_sudo(guest, unit):
+    # Before version 255, systemd sets NoNewPrivileges for a unit that has both User and any seccomp setting.
+    unit.install(*AS_USER_DAEMON, "AmbientCapabilities=CAP_SETUID CAP_SETGID",
+                 config=configuration(notify_master="try-sudo", script_user="daemon"))
+    unit.start()
+    expect("a script can use sudo", script_status(guest), 0)
 
 
 def capability_list(guest, unit):
@@ -216,7 +227,8 @@ def sigkill(guest, unit):
 
 STEPS = {step.__name__: step for step in (
     late_interface, configuration_error, directory_owners, pid_directory_owner, strict_sandbox, read_only_system, other_user,
-    capability_list, system_call_list, wrapper_script, forking_with_watchdog, other_file, oom_kill, sigkill)}
+    other_user_with_sudo, capability_list, system_call_list, wrapper_script, forking_with_watchdog, other_file, oom_kill,
+    sigkill)}
 # vrrpd.service has a watchdog and its own rules for restarts.
 KEEPALIVED_ONLY = (late_interface, wrapper_script, sigkill)
 
@@ -231,6 +243,9 @@ def test(work, vrrpd):
         guest.add_file(f"/units/{kind}", (REPOSITORY / path).read_text())
     for name, text in SCRIPTS.items():
         guest.add_file(f"/usr/local/bin/{name}", f"#!/bin/sh\n{text}\n").chmod(0o755)
+    guest.add_file("/etc/sudoers.d/site", "daemon ALL=(root) NOPASSWD: /usr/bin/true\n").chmod(0o440)
+    # sudo resolves the host name.
+    guest.add_file("/etc/hosts", f"127.0.0.1 localhost {guest.name}\n")
     guest.power_on()
     guest.wait_for_boot()
     guest.run("ln -sf vrrpd /usr/sbin/keepalived && modprobe -d /dev/test -a af_packet dummy")
