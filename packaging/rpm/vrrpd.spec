@@ -80,6 +80,7 @@ put 644 packaging/systemd/vrrpd.sysusers /usr/lib/sysusers.d/vrrpd.conf
 put 644 packaging/systemd/strict.conf /usr/share/vrrpd/strict.conf
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
 put 644 packaging/rpm/keepalived.service %{_unitdir}/keepalived.service
+put 644 packaging/systemd/zzz-vrrpd-stop.conf %{_unitdir}/keepalived.service.d/zzz-vrrpd-stop.conf
 put 644 packaging/debian/vrrpd.default /etc/sysconfig/vrrpd
 for page in docs/man/*; do
     put 644 $page %{_mandir}/man${page##*.}/${page##*/}
@@ -135,6 +136,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/sbin/keepalived
 /usr/bin/genhash
 %{_unitdir}/keepalived.service
+%{_unitdir}/keepalived.service.d
 %{_mandir}/man8/keepalived.8.gz
 %{_mandir}/man5/keepalived.conf.5.gz
 

@@ -25,6 +25,8 @@ SCRIPTS = {
     # The `chroot` call is not in @system-service.
     "try-chroot": "chroot / true; echo $? > /run/site/status",
     "try-sudo": "sudo -n true; echo $? > /run/site/status",
+    "drain": f"vrrpd --alive && ip -o address | grep -qF {VIP}/; echo $? > /run/site/status",
+    "find-proxy": "pgrep -xf 'sleep infinity'; echo $? > /run/site/status",
 }
 
 AS_USER_DAEMON = ("User=daemon", "AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW", "RuntimeDirectory=site",
@@ -87,7 +89,7 @@ class Unit:
 
 
 def script_status(guest):
-    wait_for("the notify script has run", lambda: guest.succeeds("test -s /run/site/status"))
+    wait_for("the script has run", lambda: guest.succeeds("test -s /run/site/status"))
     return int(guest.run("cat /run/site/status"))
 
 
@@ -169,6 +171,25 @@ def system_call_list(guest, unit):
     guest.run(f"systemctl reload {unit.name} && vrrpd status")
 
 
+def stop_commands(guest, unit):
+    # Sites copy the second command from other units. It fails if the daemon has already exited.
+    unit.install("ExecStop=/usr/local/bin/drain", "ExecStop=/bin/kill -TERM $MAINPID")
+    unit.start()
+    unit.systemctl("stop")
+    expect("a drop-in's ExecStop runs while the daemon holds the VIP", script_status(guest), 0)
+    expect("the unit has not failed", unit.show("ActiveState"), "inactive")
+
+
+def stop_of_control_group(guest, unit):
+    config = configuration(notify_master="start-proxy") + "global_defs {\nshutdown_script /usr/local/bin/find-proxy root\n}\n"
+    unit.install("KillMode=control-group", "ExecStop=", "ExecStop=/bin/true", config=config)
+    unit.start()
+    wait_for("the proxy runs", lambda: guest.succeeds("pgrep -x sleep"))
+    unit.systemctl("stop")
+    expect("the proxy runs until the daemon has stopped", script_status(guest), 0)
+    expect("systemd then ends the proxy", guest.succeeds("pgrep -x sleep"), False)
+
+
 def wrapper_script(guest, unit):
     unit.install("Type=simple", "ExecStart=", "ExecStart=/usr/local/bin/wrapper", "KillMode=control-group")
     unit.start()
@@ -227,10 +248,10 @@ def sigkill(guest, unit):
 
 STEPS = {step.__name__: step for step in (
     late_interface, configuration_error, directory_owners, pid_directory_owner, strict_sandbox, read_only_system, other_user,
-    other_user_with_sudo, capability_list, system_call_list, wrapper_script, forking_with_watchdog, other_file, oom_kill,
-    sigkill)}
-# vrrpd.service has a watchdog and its own rules for restarts.
-KEEPALIVED_ONLY = (late_interface, wrapper_script, sigkill)
+    other_user_with_sudo, capability_list, system_call_list, stop_commands, stop_of_control_group, wrapper_script,
+    forking_with_watchdog, other_file, oom_kill, sigkill)}
+# vrrpd.service has a watchdog and its own rules for restarts and stops.
+KEEPALIVED_ONLY = (late_interface, stop_of_control_group, wrapper_script, sigkill)
 
 
 def selected(variable, choices):
@@ -241,6 +262,7 @@ def test(work, vrrpd):
     guest = Guest(work, 1, vrrpd)
     for kind, path in UNITS.items():
         guest.add_file(f"/units/{kind}", (REPOSITORY / path).read_text())
+    guest.add_stop_drop_in()
     for name, text in SCRIPTS.items():
         guest.add_file(f"/usr/local/bin/{name}", f"#!/bin/sh\n{text}\n").chmod(0o755)
     guest.add_file("/etc/sudoers.d/site", "daemon ALL=(root) NOPASSWD: /usr/bin/true\n").chmod(0o440)

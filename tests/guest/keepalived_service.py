@@ -59,6 +59,7 @@ SCRIPTS = {
     "run-request": """[ "$EXIT_STATUS" != KILL ] || echo check during the cleanup >> /dev/test/events
 [ ! -e /run/request ] || { mv /run/request /run/taken; . /run/taken; }
 exit 0""",
+    "drain": f"ip -o address | grep -qF {VIP}/ && record drained with the VIP",
     "start-proxy": "setsid proxy > /dev/null 2>&1 &",
     "proxy": "trap 'echo proxy terminated >> /dev/test/events; exit' TERM\nrecord proxy started\nsleep infinity & wait",
     "db-agent": """case $1 in
@@ -115,6 +116,14 @@ def test_services(guest):
     guest.run("rm /etc/keepalived/extra/*")
 
 
+def test_stop_drop_in(guest):
+    drop_in = "/etc/systemd/system/keepalived.service.d/override.conf"
+    guest.run(f"printf '[Service]\\nExecStop=/usr/local/bin/drain\\n' > {drop_in} && systemctl daemon-reload &&"
+              "cp /etc/keepalived/services.conf /etc/keepalived/extra/")
+    end(guest, "systemctl stop keepalived", "inactive", ["drained with the VIP", "db stopped", *ORDERLY])
+    guest.run(f"rm {drop_in} /etc/keepalived/extra/* && systemctl daemon-reload")
+
+
 def test_missing_configuration(guest):
     end(guest, f"mv /etc/keepalived /etc/moved; {KILL_AT_ONCE}", "failed", ["proxy terminated"])
     guest.run("mv /etc/moved /etc/keepalived")
@@ -136,6 +145,7 @@ def test_restarts(guest):
 def test(work, vrrpd):
     guest = Guest(work, 1, vrrpd)
     guest.add_unit("keepalived.service", (REPOSITORY / "packaging/debian/vrrpd-keepalived.keepalived.service").read_text())
+    guest.add_stop_drop_in()
     guest.add_unit("keepalived.service.d/test.conf", "[Unit]\nStartLimitIntervalSec=0\n")
     init_script = (REPOSITORY / "packaging/debian/vrrpd-keepalived.keepalived.init").read_text()
     guest.add_file("/etc/init.d/keepalived", init_script).chmod(0o755)
@@ -146,7 +156,7 @@ def test(work, vrrpd):
     guest.power_on()
     guest.wait_for_boot()
     guest.run("ln -sf vrrpd /usr/sbin/keepalived && mkdir /etc/keepalived/extra && modprobe -d /dev/test -a ip_vs ip_vs_rr af_packet")
-    for step in (test_stop_commands, test_services, test_missing_configuration, test_restarts):
+    for step in (test_stop_commands, test_stop_drop_in, test_services, test_missing_configuration, test_restarts):
         step(guest)
 
 

@@ -141,6 +141,11 @@ class Guest:
     def add_unit(self, name, text):
         self.add_file(f"/etc/systemd/system/{name}", text)
 
+    def add_stop_drop_in(self):
+        """Installs the drop-in that both packages ship with keepalived.service."""
+        name = "zzz-vrrpd-stop.conf"
+        self.add_file(f"/usr/lib/systemd/system/keepalived.service.d/{name}", (REPOSITORY / "packaging/systemd" / name).read_text())
+
     def power_on(self):
         """The file `power` is locked while the guest runs. Killing the process in `pid` cuts its power."""
         shutil.rmtree(self.directory / "uml", ignore_errors=True)

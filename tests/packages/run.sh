@@ -49,6 +49,10 @@ has_whole_manual() {
     done
 }
 
+has_stop_drop_in() {
+    cmp {packaging/systemd,"$work/root/usr/lib/systemd/system/keepalived.service.d"}/zzz-vrrpd-stop.conf
+}
+
 # Checks that `vrrpd` is a system user that cannot log in, with a group of its own.
 has_user() {
     has "$(inside id vrrpd)" '^uid=[1-9][0-9]{2}\(vrrpd\) gid=[0-9]+\(vrrpd\) groups=[0-9]+\(vrrpd\)$' &&
@@ -124,6 +128,7 @@ test_takeover() {
     check "the keepalived command runs vrrpd" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.4\.3 \(vrrpd v$version\)"
     check "the unit for Debian is installed" \
         cmp packaging/debian/vrrpd-keepalived.keepalived.service "$work/root/lib/systemd/system/keepalived.service"
+    check "with the drop-in that stops the daemon" has_stop_drop_in
     check "its options are kept" is "$(cat "$work/root/etc/default/keepalived")" 'DAEMON_ARGS="-D"'
     check "its configuration is kept" cmp keepalived.conf.example "$work/root/etc/keepalived/keepalived.conf"
     check "the service stays enabled" is "$(inside systemctl is-enabled keepalived 2> /dev/null)" enabled
@@ -190,6 +195,7 @@ test_rpm() {
     check "they hold what they should" packaged -V vrrpd vrrpd-keepalived
     local unit=/usr/lib/systemd/system/keepalived.service
     check "the unit for RPM is installed" cmp packaging/rpm/keepalived.service "$work/root$unit"
+    check "with the drop-in that stops the daemon" has_stop_drop_in
     check "systemd has no complaint about it" is "$(inside systemd-analyze verify --man=no $unit 2>&1)" ""
     # systemd-analyze creates this directory, which must not count as a leftover of the packages.
     rm -r "$work/root/run/systemd"

@@ -47,6 +47,7 @@ create_disk() {
     strip -o "$root/usr/sbin/vrrpd" "$vrrpd"
     ln -s vrrpd "$root/usr/sbin/keepalived"
     cp packaging/systemd/vrrpd.service packaging/rpm/keepalived.service "$root/usr/lib/systemd/system"
+    install -D -m 644 -t "$root/usr/lib/systemd/system/keepalived.service.d" packaging/systemd/zzz-vrrpd-stop.conf
     cp packaging/systemd/vrrpd.sysusers "$root/usr/lib/sysusers.d/vrrpd.conf"
     cp packaging/debian/vrrpd-bus.conf "$root/usr/share/dbus-1/system.d"
     setfiles -m -F -r "$root" "$policy/etc/selinux/targeted/contexts/files/file_contexts" "$root"
