@@ -8,8 +8,9 @@
 # With these defaults of RHEL and Fedora, rpm would discard the file list of vrrpd-debuginfo.
 %global _debuginfo_subpackages 0
 %global _debugsource_packages 0
-# rpm on other distributions does not define this macro.
+# rpm on other distributions does not define these macros.
 %{!?_unitdir: %global _unitdir /usr/lib/systemd/system}
+%{!?_systemdgeneratordir: %global _systemdgeneratordir /usr/lib/systemd/system-generators}
 
 Name: vrrpd
 Version: @VERSION@
@@ -81,6 +82,7 @@ put 644 packaging/systemd/strict.conf /usr/share/vrrpd/strict.conf
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
 put 644 packaging/rpm/keepalived.service %{_unitdir}/keepalived.service
 put 644 packaging/systemd/zzz-vrrpd-stop.conf %{_unitdir}/keepalived.service.d/zzz-vrrpd-stop.conf
+put 755 packaging/systemd/vrrpd-keepalived-generator %{_systemdgeneratordir}/vrrpd-keepalived-generator
 put 644 packaging/debian/vrrpd.default /etc/sysconfig/vrrpd
 for page in docs/man/*; do
     put 644 $page %{_mandir}/man${page##*.}/${page##*/}
@@ -137,6 +139,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/bin/genhash
 %{_unitdir}/keepalived.service
 %{_unitdir}/keepalived.service.d
+%{_systemdgeneratordir}/vrrpd-keepalived-generator
 %{_mandir}/man8/keepalived.8.gz
 %{_mandir}/man5/keepalived.conf.5.gz
 

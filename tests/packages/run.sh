@@ -3,7 +3,7 @@
 #
 #   tests/packages/run.sh                  # all tests, with the dist builds; takes minutes
 #   tests/packages/run.sh unit container   # a selection of deb, takeover, purge, rpm, unit, container, docker,
-#                                          # pre_commit, guest, upgrade, last_resort, rpm_configuration, source
+#                                          # pre_commit, guest, upgrade, unit_choice, last_resort, rpm_configuration, source
 #
 # VRRPD names a prebuilt binary for the Debian and RPM packages, and STATIC_VRRPD one for the image; packaging/binary.sh
 # builds both. platforms.sh tests the other architectures.
@@ -176,6 +176,8 @@ test_purge() {
     inside systemctl enable keepalived > /dev/null 2>&1
     check "the last package can be purged" inside dpkg -P vrrpd-keepalived vrrpd
     check "nothing of the service is left" is "$(inside find /etc /var/lib/systemd -name '*keepalived*')" ""
+    # The stub reports a running vrrpd.service, which is replaced only if keepalived.service has a configuration.
+    install -D -m 644 keepalived.conf.example "$work/root/etc/keepalived/keepalived.conf"
     check "a first installation starts the service" is "$(systemctl_calls ' start keepalived' inside dpkg -i "${debs[@]}")" 1
     check "a removal stops it" is "$(systemctl_calls 'stop keepalived' inside dpkg -r vrrpd-keepalived)" 1
 }
@@ -196,6 +198,7 @@ test_rpm() {
     local unit=/usr/lib/systemd/system/keepalived.service
     check "the unit for RPM is installed" cmp packaging/rpm/keepalived.service "$work/root$unit"
     check "with the drop-in that stops the daemon" has_stop_drop_in
+    check "and the generator" test -x "$work/root/usr/lib/systemd/system-generators/vrrpd-keepalived-generator"
     check "systemd has no complaint about it" is "$(inside systemd-analyze verify --man=no $unit 2>&1)" ""
     # systemd-analyze creates this directory, which must not count as a leftover of the packages.
     rm -r "$work/root/run/systemd"
@@ -364,6 +367,8 @@ machine() {
     debian
     cp "$OUT"/*.deb "$work/root/tmp/"
     inside dpkg -i "${debs[@]}" > /dev/null 2>&1
+    # The tests start vrrpd.service too, which systemctl refuses while only keepalived.service is enabled.
+    inside systemctl disable keepalived > /dev/null 2>&1
     rm -rf "$work"/root/{tmp,var/cache,usr/share/{doc,man,locale}}/*
     kernel=$(tests/setup/kernel.sh)
     local module
@@ -403,8 +408,8 @@ test_guest() {
     grep -aq '^RC=0' "$work/console" || tail -n 100 "$work/console"
 }
 
-# Upgrades a running pair from the packages of the last release, and rolls it back.
-test_upgrade() {
+# Writes $work/disk: a Debian for user-mode Linux, with the packages to install in /srv.
+create_disk() {
     tests/setup/install-packages.sh e2fsprogs user-mode-linux kmod busybox-static iproute2 iputils-ping python3
     local released
     released=$(tests/setup/released.sh debs)
@@ -412,12 +417,25 @@ test_upgrade() {
     isolate_root
     install -D -m 644 -t "$work/root/srv/old" "$released"/vrrpd{,-keepalived}_*.deb
     install -D -m 644 -t "$work/root/srv/new" "$OUT"/vrrpd{,-keepalived}_*.deb
+    install -m 644 "$cache/keepalived.deb" "$work/root/srv/"
     local age
     for age in old new; do
         dpkg-deb --fsys-tarfile "$work/root/srv/$age"/vrrpd_*.deb | tar -xO ./usr/sbin/vrrpd > "$work/root/srv/$age/vrrpd"
     done
+    rm -f "$work/disk"
     mke2fs -q -t ext4 -d "$work/root" "$work/disk" 2G
+}
+
+# Upgrades a running pair from the packages of the last release, and rolls it back.
+test_upgrade() {
+    create_disk
     DISK=$work/disk PYTHONPATH=tests/guest python3 -B tests/packages/upgrade.py "$VRRPD" || failed=1
+}
+
+# Installs, upgrades and removes vrrpd-keepalived while either unit runs.
+test_unit_choice() {
+    create_disk
+    DISK=$work/disk PYTHONPATH=tests/guest python3 -B tests/packages/unit_choice.py "$VRRPD" || failed=1
 }
 
 # Tests the settings from docs/guides/split-brain.md that reboot a machine whose daemon fails.
@@ -451,7 +469,7 @@ debs=("/tmp/vrrpd_$version-1_$arch.deb" "/tmp/vrrpd-keepalived_$version-1_all.de
 for kind in debian rpm; do
     check "packaging/$kind/build.sh" packaging/$kind/build.sh
 done
-[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest upgrade last_resort rpm_configuration source
+[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest upgrade unit_choice last_resort rpm_configuration source
 for name in "$@"; do
     echo "## $name"
     "test_$name"
