@@ -101,8 +101,9 @@ put 644 /dev/null /etc/keepalived/keepalived.conf
 put 644 /dev/null /etc/sysconfig/keepalived
 gzip -9n %{buildroot}%{_mandir}/man*/*
 ln -s vrrpd %{buildroot}/usr/sbin/keepalived
-mkdir -p %{buildroot}/usr/bin
+mkdir -p %{buildroot}/usr/bin %{buildroot}%{_mandir}/man1
 ln -s ../sbin/vrrpd %{buildroot}/usr/bin/genhash
+ln -s ../man8/vrrpd.8.gz %{buildroot}%{_mandir}/man1/genhash.1.gz
 ln -s vrrpd.8.gz %{buildroot}%{_mandir}/man8/keepalived.8.gz
 ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 
@@ -140,6 +141,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 %{_unitdir}/keepalived.service
 %{_unitdir}/keepalived.service.d
 %{_systemdgeneratordir}/vrrpd-keepalived-generator
+%{_mandir}/man1/genhash.1.gz
 %{_mandir}/man8/keepalived.8.gz
 %{_mandir}/man5/keepalived.conf.5.gz
 

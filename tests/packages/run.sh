@@ -49,6 +49,8 @@ has_whole_manual() {
     done
 }
 
+has_genhash_page() { zgrep -q '^genhash$' "$work/root/usr/share/man/man1/genhash.1.gz"; }
+
 has_stop_drop_in() {
     cmp {packaging/systemd,"$work/root/usr/lib/systemd/system/keepalived.service.d"}/zzz-vrrpd-stop.conf
 }
@@ -136,7 +138,10 @@ test_takeover() {
     check "an upgrade of both does so once" is "$(restarts keepalived inside dpkg -i "${debs[@]}")" 1
     check "an upgrade does not displace a running vrrpd.service" \
         is "$(systemctl_calls ' start keepalived' inside dpkg -i "${debs[1]}")" 0
-    check "vrrpd can be downgraded alone" is "$(inside dpkg-query -W -f '${Depends}' vrrpd-keepalived)" vrrpd
+    check "vrrpd can be downgraded alone" has "$(inside dpkg-query -W -f '${Depends}' vrrpd-keepalived)" '(^|, )vrrpd(,|$)'
+    check "it depends on iproute2, like keepalived" has "$(inside dpkg-query -W -f '${Depends}' vrrpd-keepalived)" iproute2
+    check "it recommends ipvsadm, like keepalived" is "$(inside dpkg-query -W -f '${Recommends}' vrrpd-keepalived)" ipvsadm
+    check "genhash has a manual page" has_genhash_page
     check "the init script is replaced" has_init_script "${debs[1]}"
     check "the way back" inside apt-get install -q -y --allow-downgrades /tmp/keepalived.deb
     check "keepalived is keepalived again" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.2\.7 "
@@ -203,6 +208,7 @@ test_rpm() {
     # systemd-analyze creates this directory, which must not count as a leftover of the packages.
     rm -r "$work/root/run/systemd"
     check "the whole manual is installed" has_whole_manual
+    check "genhash has a manual page" has_genhash_page
     check "the binary is stripped and has separate symbols" has_separate_symbols
     check "an upgrade of vrrpd alone starts keepalived.service again" \
         is "$(restarts keepalived packaged -U --replacepkgs "$OUT"/vrrpd-"$version"-*.rpm)" 1
