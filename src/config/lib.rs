@@ -75,6 +75,8 @@ pub use self::digest::digest;
 pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::invalid_probe::InvalidProbe;
+#[doc(hidden)]
+pub use self::keyword::ScriptKind;
 pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, Setting, lint, read};
+use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, ScriptKind, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
@@ -11,12 +11,6 @@ use vrrpd_model::config::{Authentication, Command, Model, Transport};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
-
-/// The scripts of instances and sync groups, to which `notify_wait` applies.
-const STATE_SCRIPTS: [&str; 5] =
-    ["notify", "notify_master", "notify_backup", "notify_fault", "notify_master_rx_lower_pri"];
-/// The scripts of real and virtual servers, which always wait for each other.
-const SERVER_SCRIPTS: [&str; 4] = ["notify_up", "notify_down", "quorum_up", "quorum_down"];
 
 /// The differences that concern this node.
 #[derive(Default)]
@@ -317,8 +311,9 @@ impl Search<'_> {
         let Model { statics, virtual_servers, .. } = self.model;
         let restores_routes = statics.routes.iter().any(|route| !route.no_track)
             || statics.rules.iter().any(|rule| !rule.no_track);
+        let kind = ScriptKind::of(setting.keyword());
         let may_cause_repetition =
-            STATE_SCRIPTS.contains(&setting.keyword()) && !self.model.global.notify_wait.is_zero();
+            kind == Some(ScriptKind::StateChange) && !self.model.global.notify_wait.is_zero();
         for found in self.host.scripts().map(|scripts| scripts.occurrences(&command.argv)).unwrap_or_default()
         {
             let (difference, text) = match found.operation {
@@ -333,7 +328,7 @@ impl Search<'_> {
                     Difference::NotifyWaits,
                     "may run long, so the next notify script may wait for it and run twice",
                 ),
-                Operation::RunsLong if SERVER_SCRIPTS.contains(&setting.keyword()) => (
+                Operation::RunsLong if kind == Some(ScriptKind::Server) => (
                     Difference::NotifyWaits,
                     "may run long, and the server's next script waits up to 10 s for it, even with `notify_wait 0`",
                 ),
@@ -437,17 +432,20 @@ fn is_below_a_second(seconds: &str) -> bool {
     seconds.parse::<f64>().is_ok_and(|seconds| seconds > 0.0 && seconds < 1.0)
 }
 
+/// Whether `setting` has a command that both keepalived and vrrpd run.
 fn is_script(block: &Setting, setting: &Setting) -> bool {
-    match (block.keyword(), setting.keyword()) {
-        ("vrrp_script", "script") => block.child("probe").is_none(),
-        ("global_defs", keyword) => keyword.ends_with("_script"),
-        (_, "misc_path" | "notify_stop" | "notify_deleted") => true,
-        (_, keyword) => STATE_SCRIPTS.contains(&keyword) || SERVER_SCRIPTS.contains(&keyword),
+    match ScriptKind::of(setting.keyword()) {
+        None | Some(ScriptKind::Alert) => false,
+        Some(ScriptKind::Check) => {
+            matches!(block.keyword(), "vrrp_script" | "MISC_CHECK") && block.child("probe").is_none()
+        }
+        Some(ScriptKind::Global) => block.keyword() == "global_defs",
+        Some(ScriptKind::StateChange | ScriptKind::Stop | ScriptKind::Server) => true,
     }
 }
 
 fn is_health_check(setting: &Setting) -> bool {
-    matches!(setting.keyword(), "script" | "misc_path")
+    ScriptKind::of(setting.keyword()) == Some(ScriptKind::Check)
 }
 
 /// Returns the user that the script's own line or block names.

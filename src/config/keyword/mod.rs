@@ -21,6 +21,7 @@ mod route;
 mod route_metric;
 mod rule;
 mod script;
+mod script_kind;
 mod shell_syntax;
 mod sync_group;
 mod table;
@@ -38,29 +39,35 @@ mod vrrp_service;
 
 pub(super) use self::root::{apply, block_of_keyword, shapes};
 pub(super) use self::script::command;
+pub use self::script_kind::ScriptKind;
+use self::table::Declaration;
 pub use self::table::{Listed, Status};
 pub(super) use self::track_file::DEFAULT_FILE_WEIGHT;
 
 /// Lists all keywords of all blocks, for documentation and tests.
 pub fn keywords() -> Vec<Listed> {
+    declarations().iter().map(Declaration::listed).cloned().collect()
+}
+
+fn declarations() -> Vec<Declaration> {
     [
-        root::ROOT.listed(),
-        global_defs::GLOBAL_DEFS.listed(),
-        vrrp_script::VRRP_SCRIPT.listed(),
-        vrrp_instance::VRRP_INSTANCE.listed(),
-        vrrp_instance::AUTHENTICATION.listed(),
-        auth_hmac::AUTH_HMAC.listed(),
-        sync_group::VRRP_SYNC_GROUP.listed(),
-        track_group::TRACK_GROUP.listed(),
-        track_file::TRACK_FILE.listed(),
-        track_process::VRRP_TRACK_PROCESS.listed(),
-        garp_group::GARP_GROUP.listed(),
-        bfd_instance::BFD_INSTANCE.listed(),
-        vrrp_service::VRRP_SERVICE.listed(),
-        takeover::VRRP_TAKEOVER.listed(),
-        takeover::LEASE.listed(),
-        fence::FENCE.listed(),
-        virtual_server::listed(),
+        root::ROOT.declarations(),
+        global_defs::GLOBAL_DEFS.declarations(),
+        vrrp_script::VRRP_SCRIPT.declarations(),
+        vrrp_instance::VRRP_INSTANCE.declarations(),
+        vrrp_instance::AUTHENTICATION.declarations(),
+        auth_hmac::AUTH_HMAC.declarations(),
+        sync_group::VRRP_SYNC_GROUP.declarations(),
+        track_group::TRACK_GROUP.declarations(),
+        track_file::TRACK_FILE.declarations(),
+        track_process::VRRP_TRACK_PROCESS.declarations(),
+        garp_group::GARP_GROUP.declarations(),
+        bfd_instance::BFD_INSTANCE.declarations(),
+        vrrp_service::VRRP_SERVICE.declarations(),
+        takeover::VRRP_TAKEOVER.declarations(),
+        takeover::LEASE.declarations(),
+        fence::FENCE.declarations(),
+        virtual_server::declarations(),
     ]
     .concat()
 }

@@ -1,5 +1,6 @@
 //! `vrrp_sync_group`: instances that change state together.
 
+use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use super::track;
 use super::track_group::{members, warn_if_no_members};
@@ -31,11 +32,11 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
         Row::entries("track_bfd", "{ <bfd_instance> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::bfd(&mut d.tracks.bfds, l)
         }),
-        Row::script("notify", |d, script| d.notify.every = script),
-        Row::script("notify_master", |d, script| d.notify.master = script),
-        Row::script("notify_backup", |d, script| d.notify.backup = script),
-        Row::script("notify_fault", |d, script| d.notify.fault = script),
-        Row::script("notify_stop", |d, script| d.notify.stop = script),
+        Row::script("notify", ScriptKind::StateChange, |d, script| d.notify.every = script),
+        Row::script("notify_master", ScriptKind::StateChange, |d, script| d.notify.master = script),
+        Row::script("notify_backup", ScriptKind::StateChange, |d, script| d.notify.backup = script),
+        Row::script("notify_fault", ScriptKind::StateChange, |d, script| d.notify.fault = script),
+        Row::script("notify_stop", ScriptKind::Stop, |d, script| d.notify.stop = script),
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         Row::flag("sync_group_tracking_weight", |d| d.tracking_weight = true),

@@ -9,6 +9,7 @@ use vrrpd_model::text::nearest;
 
 use super::line::{Line, LineResult, Rejected};
 use super::quoting::Quoting;
+use super::script_kind::ScriptKind;
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
@@ -44,6 +45,23 @@ pub struct Listed {
     pub status: Status,
     /// Why the keyword is unsafe to ignore, if it is unimplemented and prevents startup.
     pub refusal: Option<&'static str>,
+}
+
+/// What a keyword table declares about a keyword, apart from its parser.
+#[derive(Clone, Debug)]
+pub(super) struct Declaration {
+    listed: Listed,
+    script: Option<ScriptKind>,
+}
+
+impl Declaration {
+    pub(super) fn listed(&self) -> &Listed {
+        &self.listed
+    }
+
+    pub(super) fn script(&self) -> Option<ScriptKind> {
+        self.script
+    }
 }
 
 /// How a keyword without arguments is treated.
@@ -102,6 +120,8 @@ pub(super) struct Keyword<D: 'static> {
     /// The keyword must not be repeated. If it is, the first occurrence applies.
     once: bool,
     quoting: Quoting,
+    /// Set if the keyword's argument is a command to run.
+    script: Option<ScriptKind>,
     /// For a deprecated keyword, the advice in its warning.
     deprecation: Option<&'static str>,
     /// Called when the keyword's block is opened, before its content is parsed.
@@ -117,6 +137,7 @@ impl<D> Keyword<D> {
             bare,
             once: false,
             quoting: Quoting::ByUsage,
+            script: None,
             deprecation: None,
             opened: None,
         }
@@ -162,8 +183,22 @@ impl<D> Keyword<D> {
     }
 
     /// Declares a non-repeatable keyword that takes a script. By default, a missing script is fatal.
-    pub(super) const fn script(name: &'static str, set: fn(&mut D, Option<Box<Located<Command>>>)) -> Self {
-        Self::new(name, "<script> [<user> [<group>]]", Syntax::Script(set), Bare::Fatal).non_repeatable()
+    pub(super) const fn script(
+        name: &'static str,
+        kind: ScriptKind,
+        set: fn(&mut D, Option<Box<Located<Command>>>),
+    ) -> Self {
+        let usage = "<script> [<user> [<group>]]";
+        let mut row = Self::new(name, usage, Syntax::Script(set), Bare::Fatal).non_repeatable();
+        row.script = Some(kind);
+        row
+    }
+
+    /// Declares a keyword that takes the command of a health check, without a user.
+    pub(super) const fn check_command(name: &'static str, set: Parser<D>) -> Self {
+        let mut row = Self::words(name, "<command>", set);
+        row.script = Some(ScriptKind::Check);
+        row
     }
 
     pub(super) const fn entries(name: &'static str, usage: &'static str, set: Parser<D>) -> Self {
@@ -334,15 +369,13 @@ impl<D> Table<D> {
         self.find(name).is_some()
     }
 
-    pub(super) fn listed(&self) -> Vec<Listed> {
-        let row = |row: &Keyword<D>| Listed {
-            block: self.block,
-            name: row.name,
-            usage: row.usage,
-            status: Status::Effective,
-            refusal: None,
-        };
-        self.rows().map(row).collect()
+    pub(super) fn declarations(&self) -> Vec<Declaration> {
+        let mut declarations = Vec::new();
+        for &Keyword { name, usage, script, .. } in self.rows() {
+            let listed = Listed { block: self.block, name, usage, status: Status::Effective, refusal: None };
+            declarations.push(Declaration { listed, script });
+        }
+        declarations
     }
 
     /// Returns the name of the configuration block type, for use in error messages.

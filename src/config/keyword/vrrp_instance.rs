@@ -8,6 +8,7 @@ use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
 use super::auth_hmac::AUTH_HMAC;
 use super::line::{I32, Line, LineResult, U32, expected, number, plain_address};
+use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
@@ -163,19 +164,21 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::flag("linkbeat_use_polling", |d| d.linkbeat_polling = true)
             .deprecated("use `linkbeat_interfaces`"),
         // Notification.
-        Row::script("notify", |d, script| d.notify.every = script),
-        Row::script("notify_master", |d, script| d.notify.master = script),
-        Row::script("notify_backup", |d, script| d.notify.backup = script),
-        Row::script("notify_fault", |d, script| d.notify.fault = script),
-        Row::script("notify_stop", |d, script| d.notify.stop = script),
-        Row::script("notify_deleted", |d, script| {
+        Row::script("notify", ScriptKind::StateChange, |d, script| d.notify.every = script),
+        Row::script("notify_master", ScriptKind::StateChange, |d, script| d.notify.master = script),
+        Row::script("notify_backup", ScriptKind::StateChange, |d, script| d.notify.backup = script),
+        Row::script("notify_fault", ScriptKind::StateChange, |d, script| d.notify.fault = script),
+        Row::script("notify_stop", ScriptKind::Stop, |d, script| d.notify.stop = script),
+        Row::script("notify_deleted", ScriptKind::Stop, |d, script| {
             d.notify.reports_deleted = true;
             d.notify.deleted = script;
         })
         .bare_is_allowed(),
-        Row::script("notify_master_rx_lower_pri", |d, script| d.notify.master_rx_lower_pri = script),
+        Row::script("notify_master_rx_lower_pri", ScriptKind::StateChange, |d, script| {
+            d.notify.master_rx_lower_pri = script
+        }),
         // `notify_alert` is a vrrpd extension, here and in `global_defs`.
-        Row::script("notify_alert", |d, script| d.notify.alert = script),
+        Row::script("notify_alert", ScriptKind::Alert, |d, script| d.notify.alert = script),
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         // Gratuitous ARP and neighbour advertisements.

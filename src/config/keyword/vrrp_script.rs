@@ -26,7 +26,7 @@ const MAX_MICROS: i64 = 4_294_000_000;
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
-        Row::words("script", "<command>", script).bare_is_allowed(),
+        Row::check_command("script", script).bare_is_allowed(),
         // Free text only follows a URL, and `Disclosure` hides the values of every line that has one.
         Row::words("probe", probe::USAGE, |d, l| {
             d.probes.get_or_insert_default().push(probe::parse(l)?);

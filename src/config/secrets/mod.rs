@@ -6,6 +6,7 @@ use std::iter::repeat_n;
 use std::ops::Range;
 
 pub(super) use self::disclosure::{Disclosure, Source, is_keyword};
+use super::keyword::ScriptKind;
 use super::text::is_blank;
 
 /// Replaces each byte of a secret, so that offsets stay valid.
@@ -24,13 +25,13 @@ pub(super) fn takes_secret(word: &str) -> bool {
     matches!(word, "auth_pass" | "key") || word.ends_with("password") || word.ends_with("passwd")
 }
 
-/// Whether a command line follows `keyword`.
-pub(super) fn takes_command(keyword: &str) -> bool {
-    match keyword {
-        "vrrp_script" | "track_script" => false,
-        "script" | "misc_path" | "quorum_up" | "quorum_down" => true,
-        _ => keyword.starts_with("notify") || keyword.ends_with("_script"),
+/// Whether a command line may follow `word`.
+pub(super) fn takes_command(word: &str) -> bool {
+    if is_keyword(word) {
+        return ScriptKind::of(word).is_some();
     }
+    // The word may be a misspelled or invented keyword, such as `notify_start`.
+    word.starts_with("notify") || word.ends_with("_script")
 }
 
 /// Returns where the arguments of a command begin in `line`. The command follows a keyword for which `is_keyword` holds.

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{ConfigDiagnostic, Consequence, Reading, digest};
+use vrrpd_config::{ConfigDiagnostic, Consequence, Reading, ScriptKind, digest};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
@@ -77,7 +77,7 @@ impl Entry {
             text: problem.text.clone(),
             public_text,
             source_digest: digest(words().chain([code])),
-            is_check: code == "script" && words().any(|word| matches!(word, "vrrp_script" | "misc_path")),
+            is_check: code == "script" && words().any(declares_check),
             since: now,
         }
     }
@@ -101,6 +101,11 @@ impl Entry {
         let Self { file, line, public_text, .. } = self;
         if *line == 0 { format!("{file}: {public_text}") } else { format!("{file}:{line}: {public_text}") }
     }
+}
+
+/// Whether `word` introduces a health check. A problem with the program of a `vrrp_script` points at the block.
+fn declares_check(word: &str) -> bool {
+    word == "vrrp_script" || ScriptKind::of(word) == Some(ScriptKind::Check)
 }
 
 impl ConfigErrors {

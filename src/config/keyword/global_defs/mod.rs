@@ -20,6 +20,7 @@ use self::value::{
     process_name, remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
 };
 use super::line::{I32, U32, number, warn_if_empty};
+use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use crate::draft::GlobalDraft;
 
@@ -145,12 +146,16 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("enable_script_security", |g| g.model.script_security = true),
         Row::flag("set_supplementary_groups", |g| g.model.supplementary_groups = true),
         Row::boolean("use_symlink_paths", |g, yes| g.model.symlink_paths = yes),
-        Row::script("startup_script", |g, script| remember(g, "startup_script", script)).bare_is_error(),
+        Row::script("startup_script", ScriptKind::Global, |g, script| remember(g, "startup_script", script))
+            .bare_is_error(),
         Row::number("startup_script_timeout", "<seconds>", 1..=1000, |g, n| {
             g.startup_timeout = Some(Duration::from_secs(n.into()))
         })
         .bare_is_error(),
-        Row::script("shutdown_script", |g, script| remember(g, "shutdown_script", script)).bare_is_error(),
+        Row::script("shutdown_script", ScriptKind::Global, |g, script| {
+            remember(g, "shutdown_script", script)
+        })
+        .bare_is_error(),
         Row::number("shutdown_script_timeout", "<seconds>", 1..=1000, |g, n| {
             g.shutdown_timeout = Some(Duration::from_secs(n.into()))
         })
@@ -159,7 +164,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.fifo.path = fifo(l)?;
             Ok(())
         }),
-        Row::script("notify_fifo_script", |g, script| {
+        Row::script("notify_fifo_script", ScriptKind::Global, |g, script| {
             remember(g, "notify_fifo_script", script.clone());
             g.notify.fifo.reader = script;
         })
@@ -168,7 +173,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.vrrp_fifo.path = fifo(l)?;
             Ok(())
         }),
-        Row::script("vrrp_notify_fifo_script", |g, script| {
+        Row::script("vrrp_notify_fifo_script", ScriptKind::Global, |g, script| {
             remember(g, "vrrp_notify_fifo_script", script.clone());
             g.notify.vrrp_fifo.reader = script;
         })
@@ -177,7 +182,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.notify.lvs_fifo.path = fifo(l)?;
             Ok(())
         }),
-        Row::script("lvs_notify_fifo_script", |g, script| {
+        Row::script("lvs_notify_fifo_script", ScriptKind::Global, |g, script| {
             remember(g, "lvs_notify_fifo_script", script.clone());
             g.notify.lvs_fifo.reader = script;
         })
@@ -326,7 +331,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::boolean("warn_on_notify_failure", |g, yes| g.model.warn_on_notify_failure = yes),
         Row::boolean("fast_handover", |g, yes| g.fast_handover = yes),
         Row::boolean("seccomp", |g, yes| g.model.seccomp = yes),
-        Row::script("notify_alert", |g, script| {
+        Row::script("notify_alert", ScriptKind::Alert, |g, script| {
             remember(g, "notify_alert", script.clone());
             g.notify.alert = script;
         })

@@ -17,7 +17,7 @@ type Row = Keyword<Draft<MiscDraft>>;
 pub(super) static MISC_CHECK: Table<Draft<MiscDraft>> = Table::new(
     "virtual_server/real_server/MISC_CHECK",
     &[
-        Row::words("misc_path", "<command>", path).bare_is_error(),
+        Row::check_command("misc_path", path).bare_is_error(),
         Row::words("misc_timeout", "<0-4294>", |d, l| {
             let seconds: u32 = l.number(0, 4294)?;
             d.check.timeout = (seconds > 0).then(|| Duration::from_secs(seconds.into()));

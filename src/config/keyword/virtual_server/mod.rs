@@ -21,27 +21,27 @@ mod url;
 pub(super) use self::group::group;
 pub(super) use self::server::{VIRTUAL_SERVER, open};
 pub(super) use self::ssl::{SSL, ssl};
-use super::table::Listed;
+use super::table::Declaration;
 
 /// Lists the keywords of all virtual server blocks.
-pub(super) fn listed() -> Vec<Listed> {
+pub(super) fn declarations() -> Vec<Declaration> {
     [
-        VIRTUAL_SERVER.listed(),
-        real_server::REAL_SERVER.listed(),
-        tcp_check::TCP_CHECK.listed(),
-        tcp_check::PING_CHECK.listed(),
-        udp_check::UDP_CHECK.listed(),
-        dns_check::DNS_CHECK.listed(),
-        smtp_check::SMTP_CHECK.listed(),
-        smtp_check::HOST.listed(),
-        http_get::HTTP_GET.listed(),
-        http_get::SSL_GET.listed(),
-        url::HTTP_URL.listed(),
-        url::SSL_URL.listed(),
-        misc_check::MISC_CHECK.listed(),
-        file_check::FILE_CHECK.listed(),
-        bfd_check::BFD_CHECK.listed(),
-        SSL.listed(),
+        VIRTUAL_SERVER.declarations(),
+        real_server::REAL_SERVER.declarations(),
+        tcp_check::TCP_CHECK.declarations(),
+        tcp_check::PING_CHECK.declarations(),
+        udp_check::UDP_CHECK.declarations(),
+        dns_check::DNS_CHECK.declarations(),
+        smtp_check::SMTP_CHECK.declarations(),
+        smtp_check::HOST.declarations(),
+        http_get::HTTP_GET.declarations(),
+        http_get::SSL_GET.declarations(),
+        url::HTTP_URL.declarations(),
+        url::SSL_URL.declarations(),
+        misc_check::MISC_CHECK.declarations(),
+        file_check::FILE_CHECK.declarations(),
+        bfd_check::BFD_CHECK.declarations(),
+        SSL.declarations(),
     ]
     .concat()
 }

@@ -19,6 +19,7 @@ use super::{bfd_check, dns_check, file_check, http_get, misc_check, smtp_check, 
 use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
 use crate::keyword::line::{I32, Line, Rejected, U32, plain_address};
+use crate::keyword::script_kind::ScriptKind;
 use crate::keyword::table::{Keyword, Table};
 use crate::tree::{SharedBody, Statement, Tree};
 
@@ -36,8 +37,12 @@ pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
         Row::number("lthreshold", "<0-4294967295>", 0..=U32, |d, n| d.lower_threshold = n),
         Row::boolean("inhibit_on_failure", |d, yes| d.defaults.inhibit = Some(yes)),
         Row::boolean("alpha", |d, yes| d.defaults.alpha = Some(yes)),
-        Row::script("notify_up", |d, script| d.notify_up = script.map(|script| script.value)),
-        Row::script("notify_down", |d, script| d.notify_down = script.map(|script| script.value)),
+        Row::script("notify_up", ScriptKind::Server, |d, script| {
+            d.notify_up = script.map(|script| script.value)
+        }),
+        Row::script("notify_down", ScriptKind::Server, |d, script| {
+            d.notify_down = script.map(|script| script.value)
+        }),
         Row::opens("TCP_CHECK", "{ ... }", &TCP_CHECK, tcp_check::tcp),
         Row::opens("PING_CHECK", "{ ... }", &PING_CHECK, tcp_check::ping),
         Row::opens("UDP_CHECK", "{ ... }", &UDP_CHECK, udp_check::open),

@@ -12,6 +12,7 @@ use super::shared::{HasDefaults, commands, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, ServerDraft};
 use crate::keyword::line::{I32, Line, LineResult, Rejected, U32, expected, number, plain_address};
+use crate::keyword::script_kind::ScriptKind;
 use crate::keyword::table::{Keyword, Table};
 use crate::text::Word;
 use crate::tree::Statement;
@@ -76,8 +77,10 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             d.server.hysteresis = l.number(0, U32)?;
             Ok(())
         }),
-        Row::script("quorum_up", |d, script| d.server.quorum_up = script.map(|script| script.value)),
-        Row::script("quorum_down", |d, script| {
+        Row::script("quorum_up", ScriptKind::Server, |d, script| {
+            d.server.quorum_up = script.map(|script| script.value)
+        }),
+        Row::script("quorum_down", ScriptKind::Server, |d, script| {
             d.server.quorum_down = script.map(|script| script.value);
         }),
         // Real servers and the sorry server.

@@ -8,6 +8,7 @@ use vrrpd_model::config::virtual_server::Defaults;
 use crate::draft::{Commands, Located};
 use crate::keyword::line::{Line, LineResult, Rejected, U32, number};
 use crate::keyword::script::command;
+use crate::keyword::script_kind::ScriptKind;
 use crate::keyword::table::Keyword;
 use crate::text::Word;
 use crate::tree::Statement;
@@ -72,9 +73,6 @@ pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-/// The virtual server keywords whose argument is a script to run.
-const SCRIPT_KEYWORDS: [&str; 5] = ["quorum_up", "quorum_down", "notify_up", "notify_down", "misc_path"];
-
 /// Returns the arguments and source position of each script in these statements and their nested blocks.
 pub(super) fn commands(statements: &[Statement]) -> Commands {
     let mut found = Vec::new();
@@ -82,9 +80,13 @@ pub(super) fn commands(statements: &[Statement]) -> Commands {
     Commands(found)
 }
 
+fn is_server_script(keyword: &str) -> bool {
+    matches!(ScriptKind::of(keyword), Some(ScriptKind::Server | ScriptKind::Check))
+}
+
 fn collect(statements: &[Statement], found: &mut Vec<Located<Vec<String>>>) {
     for statement in statements {
-        if SCRIPT_KEYWORDS.contains(&statement.keyword())
+        if is_server_script(statement.keyword())
             && let Ok(Some(made)) = command(&statement.rest)
         {
             found.push(Located::new(made.argv, statement.rest.position));

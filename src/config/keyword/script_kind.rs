@@ -1,0 +1,48 @@
+//! The purposes for which a keyword takes a command line.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+use super::declarations;
+
+/// When the daemon runs the command that follows a keyword.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptKind {
+    /// A health check, which runs periodically.
+    Check,
+    /// A notify script of an instance or sync group, to which `notify_wait` applies.
+    StateChange,
+    /// A notify script for an instance or sync group that is stopped or deleted.
+    Stop,
+    /// A notify script of a real or virtual server. These always wait for each other.
+    Server,
+    /// A script of `global_defs` that runs at startup or shutdown, or reads a FIFO.
+    Global,
+    /// `notify_alert`, which keepalived does not have.
+    Alert,
+}
+
+impl ScriptKind {
+    /// Returns the kind of script that `keyword` takes in any block, or `None` if it takes no command.
+    pub fn of(keyword: &str) -> Option<Self> {
+        static KINDS: LazyLock<HashMap<&str, ScriptKind>> = LazyLock::new(|| {
+            declarations().iter().filter_map(|row| Some((row.listed().name, row.script()?))).collect()
+        });
+        KINDS.get(keyword).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_keyword_has_a_kind_exactly_if_its_usage_starts_with_a_command() {
+        for row in declarations() {
+            let (name, usage) = (row.listed().name, row.listed().usage);
+            let takes_command = usage.starts_with("<script>") || usage.starts_with("<command>");
+            assert_eq!(row.script().is_some(), takes_command, "{name} {usage}");
+            assert_eq!(ScriptKind::of(name), row.script(), "{name} has the same kind in every block");
+        }
+    }
+}
