@@ -234,8 +234,14 @@ impl RoutingTables {
     fn try_add(&mut self, now: Instant, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Additions {
         let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
         let mut messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
-        for (message, replaced) in messages.iter_mut().zip(&replaced) {
-            if let (Ok((_, flags)), Some(_)) = (message, replaced) {
+        for (index, message) in messages.iter_mut().enumerate() {
+            let Ok((_, flags)) = message else { continue };
+            // After a reload, two routes with one key would make the operator's next `ip route replace` fail.
+            let is_displaced = self.is_replaced(&wanted[index]);
+            if is_displaced {
+                info!("restoring {}, which another program had replaced", wanted[index]);
+            }
+            if is_displaced || replaced[index].is_some() {
                 *flags = NLM_F_CREATE | NLM_F_REPLACE;
             }
         }

@@ -427,6 +427,19 @@ fn link_and_address_changes_do_not_undo_what_an_operator_did_to_a_route() {
 }
 
 #[test]
+fn a_reload_restores_a_replaced_route_instead_of_adding_a_second_one() {
+    let (lab, host) = lab();
+    let text = configuration("", &["10.1.0.0/16 via 192.0.2.9 dev eth0"], &[]);
+    let node = start_master(&lab, &host, &text);
+    lab.wait(SOON, "the route", || routing(&host).len() == 1);
+    let configured = routing(&host);
+    host.ip("route replace 10.1.0.0/16 via 192.0.2.8");
+
+    node.signal(Signal::SIGHUP);
+    lab.wait(SOON, "only the configured route", || routing(&host) == configured);
+}
+
+#[test]
 fn a_dropped_route_returns_beside_the_host_s_own_and_after_its_replacement() {
     fails_in_keepalived("a_dropped_route_returns_beside_the_host_s_own_and_after_its_replacement", || {
         let (lab, host) = lab();
