@@ -159,7 +159,7 @@ impl Search<'_> {
             {
                 (
                     Difference::ForeignSource,
-                    "is not an address of this host, so this node receives no adverts and becomes a second MASTER",
+                    "is not an address of this host; unlike keepalived 2.2, vrrpd starts the instance, which can become a second MASTER",
                 )
             }
             ("global_defs", "vrrp_strict")

@@ -287,7 +287,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
              --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::FenceAgentRunning => format!(
-            "{name}: still MASTER, because this node's fence agent is still switching the power of another node. Repeat the \
+            "{name}: nothing was changed, because this node's fence agent is still switching the power of another node. Repeat the \
              command when the agent has finished, or add --force to interrupt it"
         ),
         TargetOutcome::Unmanaged(service) => format!(

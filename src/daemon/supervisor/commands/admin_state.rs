@@ -258,7 +258,7 @@ impl AdminStore {
         let (file, now) = (self.file.display(), kernel::now());
         let earlier = self.failure.take();
         match result {
-            Ok(()) if earlier.is_some() => info!("wrote {file} after a retry"),
+            Ok(()) if earlier.is_some() => info!("{file} is up to date again"),
             Ok(()) => {}
             Err(error) => {
                 if earlier.is_none() {

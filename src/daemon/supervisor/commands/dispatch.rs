@@ -212,7 +212,7 @@ impl Commands {
                 if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, &failure)
                 {
                     *text = format!(
-                        "{text}\nWarning: the state is not stored, and will be lost when vrrpd restarts. {failure}"
+                        "{text}\nWarning: this change is not stored, so a restart of vrrpd undoes it. {failure}"
                     );
                 } else if let Outcome::Done(text) = &mut outcome
                     && let Some(warning) = self.admin_state.reboot_warning()

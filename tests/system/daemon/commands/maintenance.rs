@@ -114,7 +114,7 @@ fn maintenance_works_without_a_writable_disk_and_is_stored_later() {
         fs::create_dir_all(obstacle.join("full")).unwrap();
 
         let output = run_ok(&first, &["maintenance", "on", "web", option]);
-        assert!(output.contains("Warning: the state is not stored"), "{output}");
+        assert!(output.contains("Warning: this change is not stored"), "{output}");
         assert!(second.has_address(VIP) && !first.has_address(VIP));
         let is_reported = || run_ok(&first, &["status"]).contains("state_not_saved");
         assert!(is_reported());
