@@ -73,6 +73,7 @@ test_deb() {
     files > "$work/before"
     check "the .deb can be installed" inside dpkg -i "${debs[0]}"
     check "it runs" has "$(inside vrrpd -v 2>&1)" "^vrrpd v$version"
+    check "an ordinary user has it on the PATH" has "$(inside env PATH=/usr/bin:/bin vrrpd -v 2>&1)" "^vrrpd v$version"
     check "it has created the user" has_user
     local library
     for library in libssl3 libpcre2-8-0; do
