@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
+
 use super::incremental::KnownBlocks;
 use super::problem::{Problem, Problems, warning};
 use super::source::{self, FileSource};
@@ -15,6 +17,8 @@ use super::{Request, keyword};
 pub struct Outline {
     lines: Lines,
     blocks: Vec<Block>,
+    /// The index in `blocks` of the first block with each keyword and name.
+    indexes: FxHashMap<(String, String), usize>,
     whole_file: Position,
 }
 
@@ -33,8 +37,13 @@ impl Outline {
         let mut problems = Problems::default();
         let mut lines = source::read(request, files, KnownBlocks::default(), &mut problems);
         let whole_file = lines.whole_file(request.file);
-        let blocks = Tree::new(&lines, keyword::shapes()).map(block).collect();
-        Self { lines, blocks, whole_file }
+        let blocks: Vec<Block> = Tree::new(&lines, keyword::shapes()).map(block).collect();
+
+        let mut indexes = FxHashMap::default();
+        for (index, block) in blocks.iter().enumerate() {
+            indexes.entry((block.keyword.clone(), block.name.clone())).or_insert(index);
+        }
+        Self { lines, blocks, indexes, whole_file }
     }
 
     /// Creates a lint warning positioned at a keyword of a top-level block. If the keyword is absent, the
@@ -45,7 +54,7 @@ impl Outline {
         (block, name, keyword): (&str, &str, &str),
         text: &str,
     ) -> Option<Problem> {
-        let found = self.blocks.iter().find(|one| one.keyword == block && one.name == name);
+        let found = self.indexes.get(&(block.to_owned(), name.to_owned())).map(|index| &self.blocks[*index]);
         let position = found.map_or(self.whole_file, |block| {
             let inside = block.keywords.iter().find(|(word, _)| word == keyword);
             inside.map_or(block.position, |(_, position)| *position)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::{Model, VrrpInstance, VrrpScript};
 use vrrpd_model::text::seconds;
 use vrrpd_model::units::master_down;
@@ -15,6 +16,9 @@ const TOO_SLOW: u32 = 10;
 const ACCEPTABLE_DETECTION: Duration = Duration::from_secs(30);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    let failover_times = shortest_failover_times(model);
+    let omitted: FxHashSet<&str> =
+        model.omitted_scripts.iter().map(|omitted| omitted.name.as_str()).collect();
     for script in &model.scripts {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "vrrp_script", name: script.name.clone(), keyword, text });
@@ -29,13 +33,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("check-timeout", "timeout", text);
         }
-        let uses_it =
-            |instance: &&VrrpInstance| instance.track_scripts.iter().any(|one| one.name == script.name);
-        let instances = model.instances.iter().map(|instance| &**instance).filter(uses_it);
-        let Some(takeover) = instances.map(failover_time).min() else {
+        let Some(&takeover) = failover_times.get(script.name.as_str()) else {
             // A file without instances may be a fragment, and an ignored `track_script` entry has its own error.
-            let is_ignored = model.omitted_scripts.iter().any(|omitted| omitted.name == script.name);
-            if !model.instances.is_empty() && !is_ignored {
+            if !model.instances.is_empty() && !omitted.contains(script.name.as_str()) {
                 let text = "no instance tracks this script, so it never runs and cannot cause a failover; add it \
                      to a `track_script` block";
                 add("untracked-check", "vrrp_script", text.to_owned());
@@ -52,6 +52,19 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             add("check-outlives-failover", slowest_part(script), text);
         }
     }
+}
+
+/// Maps the name of each tracked script to the shortest failover time among the instances that track it.
+fn shortest_failover_times(model: &Model) -> FxHashMap<&str, Duration> {
+    let mut times = FxHashMap::default();
+    for instance in &model.instances {
+        let time = failover_time(instance);
+        for script in &instance.track_scripts {
+            let shortest = times.entry(script.name.as_str()).or_insert(time);
+            *shortest = time.min(*shortest);
+        }
+    }
+    times
 }
 
 /// Returns the keyword, `interval` or `fall`, that is to blame for a track script's slow failure detection.
