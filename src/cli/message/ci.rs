@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::env;
+use std::path::{Component, PathBuf};
 
 use md5::{Digest, Md5};
 use serde_json::{Value, json};
@@ -15,7 +16,10 @@ use super::Diagnostic;
 fn path(problem: &Problem) -> String {
     let file = &*problem.file;
     let relative = env::current_dir().ok().and_then(|here| file.strip_prefix(here).ok()).unwrap_or(file);
-    visible_path(relative.strip_prefix("/").unwrap_or(relative))
+    // GitLab accepts neither an absolute path nor a leading `./`.
+    let components =
+        relative.components().filter(|part| !matches!(part, Component::RootDir | Component::CurDir));
+    visible_path(&components.collect::<PathBuf>())
 }
 
 /// Returns the message of a configuration problem, followed by its "did you mean" suggestion if it has one.
@@ -122,6 +126,12 @@ mod tests {
         let file = directory.path().join("a b,c.conf");
         std::fs::write(&file, "global_defs {\n  router_od 100%\n  router_od 5\n}\n").unwrap();
         read(&Request::offline(&file)).problems
+    }
+
+    #[test]
+    fn a_path_has_no_leading_dot() {
+        let problem = Problem { file: std::path::Path::new("./lb1/./k.conf").into(), ..problems().remove(0) };
+        assert_eq!(path(&problem), "lb1/k.conf");
     }
 
     #[test]
