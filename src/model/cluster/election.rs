@@ -1,4 +1,4 @@
-//! Predicts the election of a virtual router from the configured priorities.
+//! Predicts the election of a virtual router from the priorities that the nodes have while all checks pass.
 
 use std::cmp::Reverse;
 
@@ -19,21 +19,20 @@ pub(super) fn ranking<'s>(router: &Router<'s>) -> Vec<NodeInstance<'s>> {
     let has_all_sources = ranks.iter().all(|member| member.instance.source.is_some());
     ranks.sort_unstable_by_key(|member| {
         let source = if has_all_sources { member.instance.source } else { None };
-        (Reverse(member.instance.priority), Reverse(source), member.node)
+        (Reverse(member.instance.healthy_priority()), Reverse(source), member.node)
     });
     ranks
 }
 
-/// Checks that the priorities differ and that weights can cause a failover.
+/// Checks that one node has the highest priority, and that weights can cause a failover.
 pub(super) fn check_priorities(
     nodes: &[Node<'_>],
     ranks: &[NodeInstance<'_>],
     found: &mut Vec<Inconsistency>,
 ) {
-    for pair in ranks.windows(2) {
-        found.extend(equal_priority(nodes, pair[0], pair[1]));
-    }
+    // Backups may have equal priorities, because it does not matter which of them takes over.
     if let [master, backup, ..] = *ranks {
+        found.extend(equal_priority(nodes, master, backup));
         found.extend(weight_too_small(nodes, master, backup));
     }
 }
@@ -43,14 +42,16 @@ fn equal_priority(
     first: NodeInstance<'_>,
     second: NodeInstance<'_>,
 ) -> Option<Inconsistency> {
-    if first.instance.priority != second.instance.priority {
+    if first.instance.healthy_priority() != second.instance.healthy_priority() {
         return None;
     }
 
     let text = format!(
         "{} and {} both have priority {}, so their start order and IP addresses decide the election; \
          give the preferred node a higher priority",
-        nodes[first.node].name, nodes[second.node].name, second.instance.priority
+        nodes[first.node].name,
+        nodes[second.node].name,
+        second.instance.healthy_priority()
     );
     let inconsistency = Inconsistency::of_instance(second, first.node, "equal-priority", "priority", text);
     Some(Inconsistency { effect: Effect::PoorPriorities, ..inconsistency })
@@ -85,12 +86,15 @@ fn weight_too_small(
 pub(super) fn describe(nodes: &[Node<'_>], master: NodeInstance<'_>, backups: &[NodeInstance<'_>]) -> String {
     let mut successors = Vec::new();
     for &NodeInstance { node, instance } in backups {
-        let failover_time =
-            master_down(instance.priority, master.instance.advert_interval, instance.down_timer_adverts);
+        let failover_time = master_down(
+            instance.healthy_priority(),
+            master.instance.advert_interval,
+            instance.down_timer_adverts,
+        );
         successors.push(format!(
             "{} ({}) after {}",
             nodes[node].name,
-            instance.priority,
+            instance.healthy_priority(),
             seconds(failover_time)
         ));
     }
@@ -100,8 +104,8 @@ pub(super) fn describe(nodes: &[Node<'_>], master: NodeInstance<'_>, backups: &[
         format!("then {}", successors.join(", "))
     };
 
-    let priority = master.instance.priority;
-    let is_tied = backups.iter().any(|backup| backup.instance.priority == priority);
+    let priority = master.instance.healthy_priority();
+    let is_tied = backups.iter().any(|backup| backup.instance.healthy_priority() == priority);
     let tie = if is_tied { " if it starts first" } else { "" };
     format!("{} is MASTER with priority {priority}{tie}, {next}", nodes[master.node].name)
 }

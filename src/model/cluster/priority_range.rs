@@ -8,10 +8,13 @@ use crate::units::{Priority, Weight};
 /// The range of effective priorities that an instance's weights allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PriorityRange {
-    /// The priority when every check fails.
+    /// The lowest priority.
     pub min: u8,
-    /// The priority when every check passes.
+    /// The highest priority.
     pub max: u8,
+    /// The priority while every check passes, if `reverse` makes it differ from `max`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    passing: Option<u8>,
     /// The keyword, such as `track_script`, of the instance's first tracking block that has a weight. It locates a lint
     /// in the file, and is not sent to other nodes.
     #[serde(skip)]
@@ -37,11 +40,19 @@ impl PriorityRange {
 
         let keyword = sums.first_keyword?;
         let priority = i64::from(instance.priority.get());
+        let max = Priority::clamped(priority + sums.positive).get();
+        let passing = Priority::clamped(priority + sums.passing).get();
         Some(Self {
             min: Priority::clamped(priority + sums.negative).get(),
-            max: Priority::clamped(priority + sums.positive).get(),
+            max,
+            passing: (passing != max).then_some(passing),
             keyword: Some(keyword),
         })
+    }
+
+    /// Returns the priority while every check passes.
+    pub(super) fn passing(self) -> Priority {
+        Priority::clamped(self.passing.unwrap_or(self.max).into())
     }
 }
 
@@ -50,6 +61,8 @@ impl PriorityRange {
 struct WeightSums {
     negative: i64,
     positive: i64,
+    /// The sum of the changes that apply while every check passes.
+    passing: i64,
     first_keyword: Option<&'static str>,
 }
 
@@ -65,6 +78,10 @@ impl WeightSums {
             self.negative += change;
         } else {
             self.positive += change;
+        }
+        // A positive weight applies while its check passes, and a negative one while it fails.
+        if weight > 0 {
+            self.passing += change;
         }
         self.first_keyword.get_or_insert(keyword);
     }

@@ -252,6 +252,11 @@ impl InstanceSettings {
         !self.nopreempt
     }
 
+    /// Returns the effective priority while every check passes.
+    pub(super) fn healthy_priority(&self) -> Priority {
+        self.priority_range.map_or(self.priority, PriorityRange::passing)
+    }
+
     pub(super) fn router_id(&self) -> RouterId {
         RouterId { vrid: self.vrid, family: self.family }
     }
