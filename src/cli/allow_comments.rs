@@ -1,19 +1,38 @@
-//! Finds the `# vrrpd: allow CODE` comments that suppress warnings.
+//! Finds the `# vrrpd: allow CODE` comments that suppress warnings and errors.
 
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use vrrpd_config::{FileSource, Outline, Problem, Request, Sources, lint};
+use vrrpd_config::{FileSource, Outline, Problem, Request, Severity, Sources, lint};
 use vrrpd_model::config::AllowedLints;
 
 /// The prefix of a comment that suppresses the listed codes on its own line and the next.
 const PREFIX: &str = "vrrpd: allow ";
 
-/// The code lists of the `allow` comments, by file and line number. Each file is searched when first needed.
+struct Comment {
+    /// The text after [`PREFIX`].
+    codes: String,
+    /// Whether the comment follows a statement on the same line.
+    is_trailing: bool,
+}
+
+impl Comment {
+    fn parse(line: &str) -> Option<Self> {
+        let (before, codes) = line.split_once(PREFIX)?;
+        let is_trailing = !before.trim_start().starts_with(['#', '!']);
+        Some(Self { codes: codes.trim_end().to_owned(), is_trailing })
+    }
+
+    fn codes(&self) -> impl Iterator<Item = &str> {
+        self.codes.split([' ', ','])
+    }
+}
+
+/// The `allow` comments, by file and line number. Each file is searched when first needed.
 pub(super) struct AllowComments<'a> {
     source: &'a FileSource,
-    by_file: HashMap<Arc<Path>, HashMap<u32, String>>,
+    by_file: HashMap<Arc<Path>, HashMap<u32, Comment>>,
 }
 
 impl<'a> AllowComments<'a> {
@@ -23,19 +42,37 @@ impl<'a> AllowComments<'a> {
 
     /// Whether a comment on the problem's line, or on the line before, lists its code.
     pub(super) fn allow(&mut self, problem: &Problem) -> bool {
-        self.allow_at(&problem.file, problem.line, problem.code)
+        // A problem without a line may concern a file that the configuration reader has rejected.
+        if problem.line == 0 {
+            return false;
+        }
+
+        let comments = self.of_file(&problem.file);
+        // A comment that was written for one statement must not hide an error in the next.
+        let above = comments
+            .get(&(problem.line - 1))
+            .filter(|comment| !comment.is_trailing || problem.severity == Severity::Warning);
+        comments
+            .get(&problem.line)
+            .into_iter()
+            .chain(above)
+            .flat_map(Comment::codes)
+            .any(|code| code == problem.code)
     }
 
     /// Whether a comment on this line, or on the line before, lists `code`.
     pub(super) fn allow_at(&mut self, file: &Arc<Path>, line: u32, code: &str) -> bool {
-        // A problem without a line may concern a file that the configuration reader has rejected.
         line != 0 && self.codes_at(file, line).any(|listed| listed == code)
     }
 
     fn codes_at(&mut self, file: &Arc<Path>, line: u32) -> impl Iterator<Item = &str> {
-        let comments = &*self.by_file.entry(file.clone()).or_insert_with(|| comments_in(file, self.source));
-        let lists = [line, line.saturating_sub(1)].into_iter().filter_map(move |line| comments.get(&line));
-        lists.flat_map(|codes| codes.split([' ', ',']))
+        let comments = self.of_file(file);
+        let nearby = [line, line.saturating_sub(1)].into_iter().filter_map(move |line| comments.get(&line));
+        nearby.flat_map(Comment::codes)
+    }
+
+    fn of_file(&mut self, file: &Arc<Path>) -> &HashMap<u32, Comment> {
+        self.by_file.entry(file.clone()).or_insert_with(|| comments_in(file, self.source))
     }
 }
 
@@ -58,9 +95,13 @@ pub(crate) fn allowed_lints(request: &Request<'_>, sources: &Sources) -> Allowed
     allowed
 }
 
-fn comments_in(path: &Path, source: &FileSource) -> HashMap<u32, String> {
+fn comments_in(path: &Path, source: &FileSource) -> HashMap<u32, Comment> {
     let content = source.content(path).unwrap_or_default();
-    let lines = content.split(|byte| *byte == b'\n');
-    let codes = |line: &[u8]| Some(String::from_utf8_lossy(line).split_once(PREFIX)?.1.trim_end().to_owned());
-    (1..).zip(lines).filter_map(|(number, line)| Some((number, codes(line)?))).collect()
+    let mut comments = HashMap::new();
+    for (number, line) in (1..).zip(content.split(|byte| *byte == b'\n')) {
+        if let Some(comment) = Comment::parse(&String::from_utf8_lossy(line)) {
+            comments.insert(number, comment);
+        }
+    }
+    comments
 }

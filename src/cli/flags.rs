@@ -112,7 +112,7 @@ pub(super) struct Flags {
     /// except include-without-match
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) deny: Vec<OsString>,
-    /// With --check-config: suppress the warnings with this code
+    /// With --check-config: suppress the warnings and errors with this code, unless they prevent the start
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) allow: Vec<OsString>,
     /// With --check-config: resolve absolute includes and the default file below DIR

@@ -320,6 +320,12 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
     if options.root.is_some() {
         return Err(Outcome::usage("-t checks the files on this host; use `vrrpd check --root` instead"));
     }
+    if !flags.allow.is_empty() {
+        warnings.push(
+            "--allow has no effect with -t, which keeps keepalived's exit status; use `vrrpd check`"
+                .to_owned(),
+        );
+    }
     Ok(Action::ConfigTest { log: log.as_ref().filter(|log| !log.is_empty()).map(PathBuf::from) })
 }
 

@@ -42,12 +42,11 @@ impl LintPolicy {
         self.allowed.iter().any(|code| code == problem.code)
     }
 
-    /// Whether a problem that is not suppressed fails the check: an error, a warning that also fails `keepalived -t`,
-    /// or a denied warning.
+    /// Whether a problem that is not suppressed fails the check: an error, or a denied warning.
     pub(super) fn fails(&self, problem: &Problem) -> bool {
         let denies =
             |code: &String| code == problem.code || (code == WARNINGS && problem.code != EMPTY_INCLUDE);
-        problem.severity == Severity::Error || problem.class().is_some() || self.denied.iter().any(denies)
+        problem.severity == Severity::Error || self.denied.iter().any(denies)
     }
 }
 

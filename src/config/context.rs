@@ -7,6 +7,7 @@ use vrrpd_host::{Host, IprouteDirs};
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
+use super::impact::Impact;
 use super::omitted_scripts::OmittedScripts;
 use super::problem::Problems;
 use super::problem_kind::ProblemKind;
@@ -43,6 +44,8 @@ pub(crate) struct Defined {
     pub(crate) files: FxHashMap<String, TrackDefaults>,
     /// The default weight of each `vrrp_track_process` block, by name.
     pub(crate) processes: FxHashMap<String, TrackDefaults>,
+    /// The position of the name of each `vrrp_script`, `vrrp_track_process` and `track_file`, by keyword and name.
+    pub(crate) check_names: FxHashMap<(&'static str, String), Position>,
     pub(crate) omitted_scripts: OmittedScripts,
     /// The command lines of the `vrrp_script` blocks that contain shell syntax.
     pub(crate) shell_commands: FxHashSet<Vec<String>>,
@@ -101,10 +104,26 @@ impl Context<'_> {
         self.problems.add(position, ProblemKind::Adjusted { keyword, what: what.into() });
     }
 
-    /// Like [`Self::adjusted`], if the configuration still works: a default is used, or the setting cannot apply. The
-    /// configuration test (`-t`) fails as keepalived's does, but a daemon reports no health problem.
+    /// Like [`Self::adjusted`], with [`Impact::Harmless`].
     pub(crate) fn harmless(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
-        self.problems.add_harmless(position, ProblemKind::Adjusted { keyword, what: what.into() });
+        self.adjusted_with(Impact::Harmless, position, keyword, what);
+    }
+
+    /// Like [`Self::adjusted`], with [`Impact::Tolerable`].
+    pub(crate) fn tolerable(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
+        self.adjusted_with(Impact::Tolerable, position, keyword, what);
+    }
+
+    /// Like [`Self::adjusted`], with any impact. The configuration test (`-t`) fails regardless, as keepalived's does.
+    pub(crate) fn adjusted_with(
+        &mut self,
+        impact: Impact,
+        position: Position,
+        keyword: &'static str,
+        what: impl Into<String>,
+    ) {
+        let problem = ProblemKind::Adjusted { keyword, what: what.into() };
+        self.problems.add_with_impact(position, problem, None, impact);
     }
 
     /// Reports a warning about a keyword that does not make the configuration test (`-t`) fail.

@@ -2,6 +2,7 @@
 
 use vrrpd_model::text::may_contain_arguments;
 
+use crate::impact::Impact;
 use crate::problem::{Classification, Problem};
 use crate::secrets::{Disclosure, MASK, is_keyword};
 
@@ -9,7 +10,7 @@ use crate::secrets::{Disclosure, MASK, is_keyword};
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigDiagnostic<'r> {
     problem: &'r Problem,
-    is_harmful: bool,
+    impact: Impact,
     disclosure: &'r Disclosure,
 }
 
@@ -17,8 +18,8 @@ impl<'r> ConfigDiagnostic<'r> {
     /// A problem without a classification counts as harmful and secret.
     pub(crate) fn new(problem: &'r Problem, classification: Option<&'r Classification>) -> Self {
         match classification {
-            Some(known) => Self { problem, is_harmful: known.is_harmful, disclosure: &known.disclosure },
-            None => Self { problem, is_harmful: true, disclosure: &Disclosure::CodeOnly },
+            Some(known) => Self { problem, impact: known.impact, disclosure: &known.disclosure },
+            None => Self { problem, impact: Impact::Harmful, disclosure: &Disclosure::CodeOnly },
         }
     }
 
@@ -29,7 +30,12 @@ impl<'r> ConfigDiagnostic<'r> {
 
     /// See [`Reading::harmful_problems`](crate::Reading::harmful_problems).
     pub fn is_harmful(&self) -> bool {
-        self.is_harmful
+        self.impact.rejects_reload()
+    }
+
+    /// Whether the node does not do what the author of the configuration evidently meant.
+    pub fn fails_check(&self) -> bool {
+        self.impact.fails_check()
     }
 
     /// Whether only the code of the problem is public.

@@ -26,6 +26,7 @@ mod firewall_tests;
 mod format_tests;
 #[cfg(test)]
 mod hostile_tests;
+mod impact;
 mod incremental;
 #[cfg(test)]
 mod incremental_tests;

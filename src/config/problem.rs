@@ -9,6 +9,7 @@ use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
+use super::impact::Impact;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
 use super::secrets::{Disclosure, HIDDEN, Source, mask, takes_secret};
@@ -113,25 +114,13 @@ struct Recorded {
     related: Option<(Position, &'static str)>,
     /// The keyword of the statement that has the problem, if it is known.
     keyword: Option<&'static str>,
-    /// Whether the configuration works in spite of the problem, whatever its kind.
-    is_harmless: bool,
-}
-
-impl Recorded {
-    /// Whether the problem is an error that changes what the daemon does, or a disabled script.
-    fn is_harmful(&self, severity: Severity) -> bool {
-        match self.kind {
-            ProblemKind::Script { .. } => true,
-            ProblemKind::LongEnd { .. } | ProblemKind::ListedTwice { .. } => false,
-            _ => severity == Severity::Error && !self.is_harmless,
-        }
-    }
+    impact: Impact,
 }
 
 /// What is known about a [`Problem`] besides its fields, which are stable API.
 #[derive(Clone, Debug)]
 pub(super) struct Classification {
-    pub(super) is_harmful: bool,
+    pub(super) impact: Impact,
     pub(super) disclosure: Disclosure,
 }
 
@@ -182,27 +171,29 @@ impl Problems {
         kind: ProblemKind,
         related: Option<(Position, &'static str)>,
     ) {
-        self.record(Recorded { position, kind, related, keyword: None, is_harmless: false });
+        self.record(Recorded { position, impact: Impact::of(&kind), kind, related, keyword: None });
     }
 
-    /// Adds a problem in spite of which the configuration works.
-    pub(super) fn add_harmless(&mut self, position: Position, kind: ProblemKind) {
-        self.record(Recorded { position, kind, related: None, keyword: None, is_harmless: true });
+    /// Like [`Self::add_related`], for a problem that does not have the usual impact of its kind.
+    pub(super) fn add_with_impact(
+        &mut self,
+        position: Position,
+        kind: ProblemKind,
+        related: Option<(Position, &'static str)>,
+        impact: Impact,
+    ) {
+        self.record(Recorded { position, kind, related, keyword: None, impact });
     }
 
     /// Adds a problem with the arguments of `keyword`, so that its message can name the keyword.
-    pub(super) fn add_for_keyword(&mut self, position: Position, kind: ProblemKind, keyword: &'static str) {
-        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: false });
-    }
-
-    /// Like [`Self::add_for_keyword`], if the configuration works in spite of the problem.
-    pub(super) fn add_harmless_for_keyword(
+    pub(super) fn add_for_keyword(
         &mut self,
         position: Position,
         kind: ProblemKind,
         keyword: &'static str,
+        impact: Impact,
     ) {
-        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: true });
+        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), impact });
     }
 
     fn record(&mut self, found: Recorded) {
@@ -253,14 +244,13 @@ impl Problems {
         self.found.sort_by_key(|found| found.position);
         let classify = |found: &Recorded| {
             let problem = problem(lines, found)?;
-            let is_harmful = found.is_harmful(problem.severity);
             let source = Source {
                 line: problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line),
                 keyword: found.keyword,
                 is_secret: self.secret_lines.contains(&found.position.line),
             };
             let disclosure = Disclosure::of(&found.kind, &source);
-            Some((problem, Classification { is_harmful, disclosure }))
+            Some((problem, Classification { impact: found.impact, disclosure }))
         };
         self.found.iter().filter_map(classify).unzip()
     }

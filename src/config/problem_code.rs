@@ -90,7 +90,7 @@ impl ProblemKind {
             Self::UnknownOption { .. } => "unknown-option",
             Self::SurplusWord { .. } => "surplus-word",
             Self::Repeated { .. } => "repeated",
-            Self::Redefined { .. } => "redefined",
+            Self::Redefined { .. } | Self::RedefinedCheck { .. } => "redefined",
             Self::ListedTwice { .. } => "listed-twice",
             Self::Undefined { .. } => "undefined",
             Self::Adjusted { .. } | Self::Redundant { .. } => "adjusted",

@@ -255,6 +255,14 @@ pub enum ProblemKind {
         /// The name that two configuration blocks share.
         name: String,
     },
+    /// Two `vrrp_script`, `vrrp_track_process` or `track_file` blocks have the same name, which `keepalived -t` accepts.
+    #[error("{kind} `{name}` is defined more than once; the first definition is used")]
+    RedefinedCheck {
+        /// The kind of configuration block that is defined twice.
+        kind: &'static str,
+        /// The name that two configuration blocks share.
+        name: String,
+    },
     /// A list contains the same entry twice.
     #[error("{kind} `{name}` is listed twice; the first entry is used")]
     ListedTwice {
@@ -467,6 +475,7 @@ impl ProblemKind {
             | Self::NoNamespace { .. }
             | Self::CutValue { .. }
             | Self::NamesKeepalived { .. }
+            | Self::RedefinedCheck { .. }
             | Self::Remark { .. } => Consequence::Noted,
             Self::LineTooLong { .. }
             | Self::TooManyLines { .. }

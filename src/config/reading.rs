@@ -109,8 +109,8 @@ impl<M> Reading<M> {
         }
     }
 
-    /// Returns the problems because of which the daemon does not do what the configuration asks for: disabled scripts,
-    /// and errors other than those that only report a default or a setting that cannot apply.
+    /// Returns the problems with which a reload is rejected if they are new: disabled scripts, and errors other than
+    /// those that only report a default or a setting that cannot apply.
     pub fn harmful_problems(&self) -> impl Iterator<Item = &Problem> {
         self.diagnostics().filter(ConfigDiagnostic::is_harmful).map(|diagnostic| diagnostic.problem())
     }
@@ -145,7 +145,7 @@ impl<M> Reading<M> {
         &self.sources
     }
 
-    /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon
+    /// Exit status of `-t`. It is keepalived's, except that it is never 0 if the daemon
     /// would not start.
     pub fn exit_status(&self) -> u8 {
         match self.keepalived_status() {

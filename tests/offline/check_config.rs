@@ -62,10 +62,11 @@ fn instance(lines: &str) -> String {
 fn a_warning_that_fails_the_check_says_how_to_allow_it() {
     let repository = Repository::new(&instance(LONG_PASSWORD));
     for format in ["human", "short", "log", "github", "gitlab", "sarif"] {
-        let arguments = format!("check --message-format {format} k.conf");
+        let arguments = format!("check --deny warnings --message-format {format} k.conf");
         repository.assert_prints(&arguments, 5, "this fails the check without `--allow adjusted`");
     }
-    assert_eq!(repository.fields("k.conf", 5, "fails_check"), json!([true]));
+    assert_eq!(repository.fields("--deny warnings k.conf", 5, "fails_check"), json!([true]));
+    assert_eq!(repository.fields("k.conf", 0, "fails_check"), json!([null]));
     assert_eq!(repository.run("check --deny warnings --allow adjusted k.conf", 0), "");
 
     let commented = LONG_PASSWORD.replace("auth_pass", "# vrrpd: allow adjusted;auth_pass");
@@ -247,9 +248,10 @@ fn an_obsolete_keyword_is_named_with_its_replacement() {
         "`lvs_id` is obsolete and is ignored; use `router_id` in global_defs [unknown-keyword]",
         "`nb_get_retry` is obsolete and is ignored; use `retry` [unknown-keyword]",
     ] {
-        repository.assert_prints("check k.conf", 5, message);
+        repository.assert_prints("check k.conf", 0, message);
     }
     repository.assert_prints("-t -f k.conf", 5, "Unknown keyword 'lvs_id'");
+    repository.assert_prints("-t -f k.conf --allow unknown-keyword", 5, "--allow has no effect with -t");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use vrrpd_config::lint::{Cluster, Finding, Member, lint_cluster};
+use vrrpd_config::lint::{Cluster, Finding, Member, NOTHING_TO_RUN, lint_cluster};
 use vrrpd_config::{
     Consequence, FileSource, Level, Problem, Reading, Request, Severity, TooManyIds, read_offline,
 };
@@ -10,7 +10,7 @@ use vrrpd_model::config::Model;
 
 use super::lints;
 use super::report::Report;
-use super::template::collapse_templates;
+use super::template::{self, collapse_templates};
 use crate::cli::allow_comments::AllowComments;
 use crate::cli::config_node::ConfigNode;
 use crate::cli::{NodeFile, Options};
@@ -18,7 +18,7 @@ use crate::exit::Exit;
 
 /// The result of checking one node on its own.
 struct NodeResult {
-    /// The exit status before `--deny` is applied.
+    /// The exit status for the problems of reading the configuration, without the lints.
     status: Exit,
     problems: Vec<Problem>,
     model: Option<Model>,
@@ -59,7 +59,13 @@ impl<'a> ConfigChecker<'a> {
             Some(node) => self.expand(&node),
             None => ConfigNode::of_each(files),
         };
-        let results: Vec<NodeResult> = nodes.iter().map(|node| self.check_node(node)).collect();
+        let mut results: Vec<NodeResult> = nodes.iter().map(|node| self.check_node(node)).collect();
+        for problem in results.iter_mut().flat_map(|result| &mut result.problems) {
+            // A single file may be a fragment, but each file of a cluster is a node's whole configuration.
+            if problem.code == NOTHING_TO_RUN {
+                problem.severity = Severity::Error;
+            }
+        }
         let cluster = compare(&nodes, &results).unwrap_or_default();
         for (index, (node, result)) in nodes.iter().zip(results).enumerate() {
             for problem in self.locate_for(node, index, &cluster.errors) {
@@ -84,7 +90,9 @@ impl<'a> ConfigChecker<'a> {
         match node.expand(&request(self.options, node), self.source) {
             Ok(nodes) => nodes,
             Err(error) => {
-                self.report.add(too_many_ids(node.file(), &error), None);
+                let mut problem = too_many_ids(node.file(), &error);
+                self.refuse_waiver(&mut problem, "no node has been checked");
+                self.report.add(problem, None);
                 Vec::new()
             }
         }
@@ -93,17 +101,38 @@ impl<'a> ConfigChecker<'a> {
     fn check_node(&mut self, node: &ConfigNode<'_>) -> NodeResult {
         let request = request(self.options, node);
         let mut reading = read_offline(&request, self.source);
-        promote_fatal_warnings(&mut reading);
-        self.remove_allowed(&mut reading.problems);
-        let status = reading.exit_status().into();
-        if collapse_templates(&mut reading.problems, self.source) {
-            return NodeResult { status, problems: reading.problems, model: None };
+        set_severities(&mut reading);
+
+        // No waiver applies to a template, whose one error stands for all others.
+        let mut collapsed = reading.problems.clone();
+        if collapse_templates(&mut collapsed, self.source) {
+            for problem in collapsed.iter_mut().filter(|problem| problem.code == template::CODE) {
+                self.refuse_waiver(problem, "a template cannot be checked");
+            }
+            return NodeResult { status: reading.exit_status().into(), problems: collapsed, model: None };
         }
 
+        self.apply_waivers(&mut reading);
         let mut warnings = lints::run(&request, self.source, &reading);
         self.remove_allowed(&mut warnings);
-        reading.problems.extend(warnings);
-        NodeResult { status, problems: reading.problems, model: reading.model }
+
+        // The class of an error selects the exit status, so only the problems that fail the check may count.
+        let mut problems = reading.problems.clone();
+        reading.problems.retain(|problem| self.options.lint_policy.fails(problem));
+        problems.extend(warnings);
+        NodeResult { status: reading.exit_status().into(), problems, model: reading.model }
+    }
+
+    /// Removes the problems that `--allow` or a comment suppresses, unless they prevent the start.
+    fn apply_waivers(&mut self, reading: &mut Reading) {
+        for mut problem in std::mem::take(&mut reading.problems) {
+            if reading.is_fatal(&problem) {
+                self.refuse_waiver(&mut problem, "vrrpd would not start");
+            } else if self.is_allowed(&problem) {
+                continue;
+            }
+            reading.problems.push(problem);
+        }
     }
 
     /// Returns those of a cluster's `findings` that belong to the node with this index and are not suppressed.
@@ -119,11 +148,20 @@ impl<'a> ConfigChecker<'a> {
         warnings
     }
 
-    /// Removes the warnings that `--allow` or a comment suppresses.
+    /// Removes the problems that `--allow` or a comment suppresses.
     fn remove_allowed(&mut self, problems: &mut Vec<Problem>) {
-        let mut is_allowed =
-            |problem: &Problem| self.options.lint_policy.allows(problem) || self.comments.allow(problem);
-        problems.retain(|problem| problem.severity == Severity::Error || !is_allowed(problem));
+        problems.retain(|problem| !self.is_allowed(problem));
+    }
+
+    fn is_allowed(&mut self, problem: &Problem) -> bool {
+        self.options.lint_policy.allows(problem) || self.comments.allow(problem)
+    }
+
+    /// Adds to an error that cannot be suppressed why, if the user has tried to.
+    fn refuse_waiver(&mut self, problem: &mut Problem, reason: &str) {
+        if self.is_allowed(problem) {
+            problem.text += &format!("; this error cannot be allowed, because {reason}");
+        }
     }
 }
 
@@ -140,15 +178,20 @@ fn compare(nodes: &[ConfigNode<'_>], results: &[NodeResult]) -> Option<Cluster> 
     Some(lint_cluster(&members))
 }
 
-/// Turns the warnings with which the daemon would not start into errors, so that they cannot be suppressed.
-fn promote_fatal_warnings(reading: &mut Reading) {
-    for mut problem in std::mem::take(&mut reading.problems) {
-        if problem.severity == Severity::Warning && reading.is_fatal(&problem) {
-            problem.severity = Severity::Error;
+/// Makes errors of exactly those problems that fail the check. The reader's severities follow `keepalived -t`.
+fn set_severities(reading: &mut Reading) {
+    let mut problems = Vec::new();
+    for diagnostic in reading.diagnostics() {
+        let mut problem = diagnostic.problem().clone();
+        let is_fatal = reading.is_fatal(&problem);
+        if is_fatal && !diagnostic.fails_check() {
             problem.text += "; with `reload_check_config`, this prevents the start";
         }
-        reading.problems.push(problem);
+        problem.severity =
+            if is_fatal || diagnostic.fails_check() { Severity::Error } else { Severity::Warning };
+        problems.push(problem);
     }
+    reading.problems = problems;
 }
 
 fn too_many_ids(file: &Path, error: &TooManyIds) -> Problem {

@@ -91,8 +91,14 @@ fn equal_priorities_and_peers_of_one_side() {
 fn two_clusters_on_one_virtual_router_id() {
     let files = [instance("web", 150, "", "10.0.0.100"), instance("mail", 100, "", "10.0.0.200")];
     insta::assert_snapshot!(output(&[("a", &files[0]), ("b", &files[1])]), @r"
-    warning[alone]: a has no failover partner: no other node has an instance with the same VRID and VIP
+    error[alone]: a has no failover partner: no other node has an instance with the same VRID and VIP
      --> a.conf:5:5
+      |
+    5 |     virtual_ipaddress {
+      |     ^^^^^^^^^^^^^^^^^
+
+    error[alone]: b has no failover partner: no other node has an instance with the same VRID and VIP
+     --> b.conf:5:5
       |
     5 |     virtual_ipaddress {
       |     ^^^^^^^^^^^^^^^^^
@@ -101,12 +107,6 @@ fn two_clusters_on_one_virtual_router_id() {
      --> b.conf:3:5
       |
     3 |     virtual_router_id 51
-      |     ^^^^^^^^^^^^^^^^^
-
-    warning[alone]: b has no failover partner: no other node has an instance with the same VRID and VIP
-     --> b.conf:5:5
-      |
-    5 |     virtual_ipaddress {
       |     ^^^^^^^^^^^^^^^^^
     web (VRID 51): a is MASTER with priority 150, without a backup
     mail (VRID 51): b is MASTER with priority 100, without a backup

@@ -134,20 +134,13 @@ impl Report {
         let failing = self.problems().filter(|problem| self.policy.fails(problem));
         let (errors, warnings): (Vec<&Problem>, Vec<&Problem>) =
             failing.partition(|problem| problem.severity == Severity::Error);
-        let denied = warnings.iter().filter(|warning| warning.class().is_none()).count();
 
         let mut causes = Vec::new();
         if !errors.is_empty() {
             causes.push(count(errors.len(), "error"));
         }
-        if warnings.len() > denied {
-            causes.push(format!(
-                "{} that `keepalived -t` also rejects",
-                count(warnings.len() - denied, "warning")
-            ));
-        }
-        if denied > 0 {
-            causes.push(format!("{} that `--deny` matches", count(denied, "warning")));
+        if !warnings.is_empty() {
+            causes.push(format!("{} that `--deny` matches", count(warnings.len(), "warning")));
         }
         let causes = causes.join(" and ");
         if !errors.is_empty() {

@@ -21,7 +21,7 @@ pub(in crate::cli) struct CheckArgs {
     /// except include-without-match
     #[arg(long, value_name = "CODE")]
     deny: Vec<OsString>,
-    /// Suppress the warnings with this code
+    /// Suppress the warnings and errors with this code, unless they prevent the start
     #[arg(long, value_name = "CODE")]
     allow: Vec<OsString>,
     /// Resolve absolute includes and the default file below DIR

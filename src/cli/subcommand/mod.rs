@@ -59,7 +59,7 @@ pub(super) enum Subcommand {
     /// Check configuration files for errors and failover risks
     ///
     /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. A warning
-    /// changes the exit status only with --deny, or if it also fails `keepalived -t`. `vrrpd explain CODE` describes a reported code.
+    /// changes the exit status only with --deny. `vrrpd explain CODE` describes a reported code.
     ///
     /// The exit status is 0 if the files are valid, 2 for a usage error or a keyword without its argument, 4 if a file cannot be
     /// read, 5 if other errors or denied warnings were reported, and 6 if a required include file cannot be read.

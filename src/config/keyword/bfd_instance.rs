@@ -170,7 +170,7 @@ impl BfdDraft {
         let default_ttl = if neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { u8::MAX };
         let expected = ttl.map_or(default_ttl, NonZeroU8::get);
         if let Some(hops) = max_hops.as_ref().filter(|hops| hops.value > expected) {
-            context.adjusted(
+            context.tolerable(
                 hops.position,
                 "max_hops",
                 format!("is greater than the TTL; {expected} is used"),

@@ -13,6 +13,7 @@ use super::number::{decimal, integer, leading_integer};
 use super::script::{command, find_shell_syntax};
 use crate::context::Context;
 use crate::draft::Located;
+use crate::impact::Impact;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
@@ -87,7 +88,12 @@ impl<'l, 'c> Line<'l, 'c> {
 
     /// Reports a problem without rejecting the line.
     pub(super) fn report(&mut self, position: Position, problem: ProblemKind) {
-        self.context.problems.add_for_keyword(position, problem, self.keyword);
+        self.report_with(Impact::of(&problem), position, problem);
+    }
+
+    /// Like [`Self::report`], for a problem that does not have the usual impact of its kind.
+    pub(super) fn report_with(&mut self, impact: Impact, position: Position, problem: ProblemKind) {
+        self.context.problems.add_for_keyword(position, problem, self.keyword, impact);
     }
 
     pub(super) fn reject(&mut self, rejected: Rejected) {
@@ -120,7 +126,13 @@ impl<'l, 'c> Line<'l, 'c> {
         self.report(position, ProblemKind::Adjusted { keyword: self.keyword, what: what.into() });
     }
 
-    /// Like [`Self::adjusted`], if the configuration still works. See [`Context::harmless`].
+    /// Like [`Self::adjusted`], with [`Impact::Tolerable`].
+    pub(super) fn tolerable(&mut self, position: Position, what: impl Into<String>) {
+        let problem = ProblemKind::Adjusted { keyword: self.keyword, what: what.into() };
+        self.report_with(Impact::Tolerable, position, problem);
+    }
+
+    /// Like [`Self::adjusted`], with [`Impact::Harmless`].
     pub(super) fn harmless(&mut self, position: Position, what: impl Into<String>) {
         self.context.harmless(position, self.keyword, what);
     }
@@ -158,7 +170,10 @@ impl<'l, 'c> Line<'l, 'c> {
         };
         let (want, found) = (format!("{low} to {high}"), word.to_string());
         let instead = "the leading number is used";
-        self.report(word.position, ProblemKind::Expected { want, found, instead });
+        // Any other suffix may be a mistyped digit, or a unit that is not applied.
+        let suffix = word.trim_start_matches(|c: char| c == '-' || c.is_ascii_digit());
+        let impact = if matches!(suffix, ";" | "," | "s") { Impact::Tolerable } else { Impact::Harmful };
+        self.report_with(impact, word.position, ProblemKind::Expected { want, found, instead });
         Ok(value)
     }
 
@@ -168,7 +183,7 @@ impl<'l, 'c> Line<'l, 'c> {
         let word = self.first()?;
         let value: u32 = self.number(0, high)?;
         if value == 0 {
-            self.adjusted(word.position, "must be at least 1; 1 is used instead of 0");
+            self.tolerable(word.position, "must be at least 1; 1 is used instead of 0");
         }
         Ok(value.max(1))
     }

@@ -22,8 +22,9 @@ use super::vrrp_service::VRRP_SERVICE;
 use super::{address, bfd_instance, route, rule, takeover, virtual_server, vrrp_service};
 use crate::context::{Context, TrackDefaults};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
+use crate::impact::Impact;
 use crate::problem_kind::ProblemKind;
-use crate::text::Position;
+use crate::text::{Position, Word};
 use crate::tree::{Shapes, Statement, Tree};
 
 type Row = Keyword<Draft>;
@@ -188,6 +189,7 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
             .omitted_scripts
             .add_block(name, "the user or group in its `user` line does not exist");
     };
+    record_check_name("vrrp_script", name, context);
     let defaults = TrackDefaults { weight: script.weight, reverse: script.reverse };
     context.scripts.entry(name.to_string()).or_insert(defaults);
     draft.scripts.push(Located::new(script, statement.position()));
@@ -214,7 +216,8 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     VRRP_SYNC_GROUP.parse(statement, &mut group, context);
     if group.members.is_empty() {
         let (name, what) = (group.name.value, "has no members and is ignored".to_owned());
-        return context.problems.add_harmless(group.name.position, ProblemKind::SyncGroup { name, what });
+        let problem = ProblemKind::SyncGroup { name, what };
+        return context.problems.add_with_impact(group.name.position, problem, None, Impact::Harmless);
     }
     draft.sync_groups.push(group);
 }
@@ -228,7 +231,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     TRACK_GROUP.parse(statement, &mut members, context);
     if members.is_empty() {
         let what = format!("`{}` has no members and is ignored", name.value);
-        return context.adjusted(name.position, "track_group", what);
+        return context.tolerable(name.position, "track_group", what);
     }
     context.defined.track_groups.insert(name.value.clone(), name.position);
     draft.track_groups.push(TrackGroupDraft { name: name.value, members });
@@ -242,10 +245,11 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         draft.role_checks.files.insert(name.to_string());
     }
     match file.finish(name, context) {
-        Ok(_) if context.defined.files.contains_key(&**name) => {}
         Ok((file, known)) => {
-            context.defined.files.insert(name.to_string(), known);
-            draft.track_files.push(file);
+            if record_check_name("track_file", name, context) {
+                context.defined.files.insert(name.to_string(), known);
+                draft.track_files.push(file);
+            }
         }
         Err((position, why)) => {
             let (position, what) = (position.unwrap_or(name.position), format!("`{}` {why}", &**name));
@@ -259,10 +263,11 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
     let mut process = ProcessDraft::default();
     VRRP_TRACK_PROCESS.parse(statement, &mut process, context);
     match process.finish(name) {
-        Some(_) if context.defined.processes.contains_key(&**name) => {}
         Some((process, known)) => {
-            context.defined.processes.insert(name.to_string(), known);
-            draft.track_processes.push(process);
+            if record_check_name("vrrp_track_process", name, context) {
+                context.defined.processes.insert(name.to_string(), known);
+                draft.track_processes.push(process);
+            }
         }
         None => {
             let what = format!("`{}` has no `process` and is ignored", &**name);
@@ -278,8 +283,18 @@ fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         draft.garp_groups.push(group.group);
     } else {
         let what = "has neither `garp_interval` nor `gna_interval` and is ignored";
-        context.adjusted(statement.position(), "garp_group", what);
+        context.tolerable(statement.position(), "garp_group", what);
     }
+}
+
+/// Records the name of a valid block with the keyword `kind`. Warns and returns `false` if an earlier one has that name.
+fn record_check_name(kind: &'static str, name: &Word, context: &mut Context<'_>) -> bool {
+    let first = *context.defined.check_names.entry((kind, name.to_string())).or_insert(name.position);
+    if first != name.position {
+        let problem = ProblemKind::RedefinedCheck { kind, name: name.to_string() };
+        context.problems.add_related(name.position, problem, Some((first, "first defined here")));
+    }
+    first == name.position
 }
 
 fn redefined(kind: &'static str, name: Located<String>, first: Position, context: &mut Context<'_>) {

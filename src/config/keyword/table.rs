@@ -12,6 +12,7 @@ use super::quoting::Quoting;
 use super::script_kind::ScriptKind;
 use crate::context::Context;
 use crate::draft::{Located, Seen};
+use crate::impact::Impact;
 use crate::problem_kind::ProblemKind;
 use crate::secrets::HIDDEN;
 use crate::text::Position;
@@ -431,7 +432,10 @@ impl<D> Table<D> {
             let first = *seen.entry(row.name).or_insert(position);
             if first != position {
                 let problem = ProblemKind::Repeated { keyword: word.to_owned() };
-                return context.problems.add_related(position, problem, Some((first, "first set here")));
+                let is_same = statement.block.is_none() && context.lines.are_equal_from(first, position);
+                let impact = if is_same { Impact::Tolerable } else { Impact::Harmful };
+                let related = Some((first, "first set here"));
+                return context.problems.add_with_impact(position, problem, related, impact);
             }
         }
         self.row(row, statement, draft, seen, context);
@@ -472,7 +476,7 @@ impl<D> Table<D> {
         }
 
         if let Err(rejected) = row.parse(statement, draft, seen, context) {
-            context.problems.add_for_keyword(rejected.position, rejected.problem, row.name);
+            Line::new(statement, row.name, context).reject(rejected);
         }
     }
 
@@ -486,7 +490,7 @@ impl<D> Table<D> {
             Bare::Error => ProblemKind::Incomplete { keyword, what },
             Bare::Fatal => ProblemKind::MissingWord { keyword, what, early },
         };
-        context.problems.add_for_keyword(statement.position(), problem, row.name);
+        context.problems.add_for_keyword(statement.position(), problem, row.name, Impact::Harmful);
         false
     }
 }

@@ -12,6 +12,7 @@ use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
+use crate::impact::Impact;
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 
@@ -241,7 +242,11 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
         other => {
             draft.state = Some(Located::new(InitialState::Backup, word.position));
             let (want, found) = ("MASTER or BACKUP".to_owned(), other.to_owned());
-            line.report(word.position, ProblemKind::Expected { want, found, instead: "BACKUP is used" });
+            // The priorities decide the election, whichever of these the author meant.
+            let is_state = ["MASTER", "BACKUP", "SLAVE"].iter().any(|name| other.eq_ignore_ascii_case(name));
+            let impact = if is_state { Impact::Tolerable } else { Impact::Harmful };
+            let problem = ProblemKind::Expected { want, found, instead: "BACKUP is used" };
+            line.report_with(impact, word.position, problem);
         }
     }
     Ok(())

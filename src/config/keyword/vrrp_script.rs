@@ -185,7 +185,7 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     }
     let period = line.seconds(3, 0, MAX_MICROS)?;
     if period.is_zero() {
-        line.adjusted(line.first()?.position, "must be greater than 0; 1 second is used");
+        line.tolerable(line.first()?.position, "must be greater than 0; 1 second is used");
         return Ok(FALLBACK);
     }
     Ok(period)
@@ -209,7 +209,7 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     let limited = value.clamp(-MAX_WEIGHT, MAX_WEIGHT);
     if limited != value {
         let what = format!("must be -253 to 253; {limited} is used instead of {value}");
-        line.adjusted(word.position, what);
+        line.tolerable(word.position, what);
     }
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())
 }

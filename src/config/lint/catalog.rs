@@ -36,9 +36,9 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "alone",
-        title: "a node has no failover partner",
-        why: "No other node has an instance with the same VRID and VIP. The configuration may belong to another \
-              cluster.",
+        title: "a node or instance has no failover partner",
+        why: "No other node has an instance with the same VRID and VIP, so the VIP is lost when this node fails. The \
+              VIP may be mistyped, or the configuration may belong to another cluster.",
         example: "a.conf: virtual_router_id 51\nb.conf: virtual_router_id 52",
         remedy: "Give the instances that belong together the same `virtual_router_id` and the same VIPs.",
     },
@@ -86,7 +86,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "equal-priority",
-        title: "two nodes have the same priority",
+        title: "two nodes have the highest priority",
         why: "The nodes' IP addresses and their start order decide which one is MASTER. Two nodes with priority \
               255 that ignore adverts (`owner_ignore_adverts`, or strict mode) both stay MASTER, which is reported \
               as a split brain error.",
@@ -139,12 +139,29 @@ pub static ALL: &[Lint] = &[
                  every node.",
     },
     Lint {
+        code: "network-address",
+        title: "a VIP is the network or broadcast address of its subnet",
+        why: "Many hosts do not send to the first or last IPv4 address of their subnet. The first address of an \
+              IPv6 subnet is an anycast address, for which every router on the link answers.",
+        example: "virtual_ipaddress { 10.0.0.0/24 }",
+        remedy: "Use a host address, or correct the prefix length.",
+    },
+    Lint {
         code: "never-master",
         title: "no node can stay MASTER of a sync group",
         why: "A node is MASTER for all members of a sync group or for none. If each node has the highest priority \
               for a different member, the nodes keep preempting each other and the group flaps.",
         example: "a.conf: lan has priority 150, wan 100\nb.conf: lan has priority 100, wan 150      # and both have group { lan wan }",
         remedy: "Give one node the highest priority for all members, or remove the sync group.",
+    },
+    Lint {
+        code: "no-script-user",
+        title: "scripts may have no user to run as",
+        why: "With `enable_script_security`, a script for which no user is configured runs as `keepalived_script`. \
+              On a node without that user the script is disabled, so a failed service causes no failover.",
+        example: "global_defs { enable_script_security }\nvrrp_script chk { script /usr/local/bin/check }",
+        remedy: "Add `script_user USER` above `enable_script_security`. Allow this lint if every node has the user \
+              `keepalived_script`.",
     },
     Lint {
         code: "nodes-differ",
@@ -211,6 +228,14 @@ pub static ALL: &[Lint] = &[
               this lint if the VIP is useless without that host.",
     },
     Lint {
+        code: "prefix-differs",
+        title: "nodes have different prefix lengths for a VIP",
+        why: "The prefix length decides which addresses the MASTER reaches directly. After a failover, replies to \
+              some clients can take another path or get lost.",
+        example: "a.conf: virtual_ipaddress { 10.0.0.100/24 }\nb.conf: virtual_ipaddress { 10.0.0.100/28 }",
+        remedy: "Use the same prefix length on every node.",
+    },
+    Lint {
         code: "probe-of-own-vip",
         title: "a probe checks the VIP of its own instance",
         why: "Only the master has the VIP, so a backup checks the master's service instead of its own. When that \
@@ -235,6 +260,22 @@ pub static ALL: &[Lint] = &[
         remedy: "Run `chmod 600 keepalived.conf`. `auth_pass` is also sent in clear text, so prefer `auth_hmac`.",
     },
     Lint {
+        code: "routes-differ",
+        title: "nodes have different `virtual_routes`",
+        why: "After a failover, traffic takes another path or has none. The destination, type, gateways, table, \
+              `from` and `tos` of each route are compared. Values such as `dev`, `src` and `metric` may differ.",
+        example: "a.conf: virtual_routes { 10.1.0.0/16 via 10.0.0.254 }\nb.conf: none",
+        remedy: "List the same routes on every node. Allow this lint if each node has its own gateway.",
+    },
+    Lint {
+        code: "rules-differ",
+        title: "nodes have different `virtual_rules`",
+        why: "After a failover, traffic uses another routing table. The preferences and interfaces of the rules \
+              may differ.",
+        example: "a.conf: virtual_rules { from 10.0.0.100 table 7 }\nb.conf: none",
+        remedy: "List the same rules on every node.",
+    },
+    Lint {
         code: "secret-differs",
         title: "split brain: nodes have different passwords, keys or authentication types",
         why: "A node drops adverts that it cannot authenticate, so both nodes become MASTER. The steps of an \
@@ -256,7 +297,8 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "servers-differ",
         title: "nodes have different virtual servers",
-        why: "After a failover, clients reach different real servers, or none.",
+        why: "After a failover, clients reach different real servers, or none. A real server that is set up for one \
+              forwarding method (`lb_kind`) does not work with another.",
         example: "a.conf: virtual_server 10.0.0.100 80 { ... }\nb.conf: none",
         remedy: "Define the same virtual servers on every node, for example with a shared `include` file.",
     },
@@ -291,6 +333,14 @@ pub static ALL: &[Lint] = &[
         why: "If a loaded host sends three adverts too late, a backup takes over although the MASTER is healthy.",
         example: "advert_int 0.01                              # without vrrp_rt_priority",
         remedy: "Set `vrrp_rt_priority 50` in `global_defs`, or use an `advert_int` of at least 0.05.",
+    },
+    Lint {
+        code: "short-prefix",
+        title: "the prefix length of a VIP is too short for a LAN",
+        why: "The MASTER treats the whole prefix as its local network, and no longer reaches the remote clients in \
+              it. The lint reports lengths below 8 for IPv4, and below 32 for IPv6.",
+        example: "virtual_ipaddress { 10.0.0.100/2 }     # meant as /24",
+        remedy: "Use the prefix length of the LAN.",
     },
     Lint {
         code: "slow-real-server-check",
@@ -356,6 +406,15 @@ pub static ALL: &[Lint] = &[
         why: "A node drops adverts of another VRRP version, so both nodes become MASTER.",
         example: "a.conf: vrrp_version 2\nb.conf: vrrp_version 3",
         remedy: "Set the same `version` or `vrrp_version` on every node.",
+    },
+    Lint {
+        code: "vip-is-source",
+        title: "a VIP is the node's own address",
+        why: "The address in `unicast_src_ip` or `mcast_src_ip` belongs to this node. When another node becomes \
+              MASTER, both have the address, or this node removes it and cannot send adverts. An address owner, \
+              with priority 255, is not reported.",
+        example: "unicast_src_ip 10.0.0.1\nvirtual_ipaddress { 10.0.0.1/24 }",
+        remedy: "Use an address that no node has as the VIP, and the node's own address as the source.",
     },
     Lint {
         code: "virtual-server-without-address",

@@ -4,12 +4,13 @@ use vrrpd_host::Offline;
 use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, Node, NodeSettings, TakeoverSettings};
 use vrrpd_model::config::{Authentication, Model};
 
-use super::{Finding, Member};
+use super::unbacked_vips::UnbackedVips;
+use super::{Finding, Member, traffic};
 
 /// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]
 pub struct Cluster {
-    /// The differences that cause split brain, each with the index of the node for which it is reported.
+    /// The differences that cause split brain or lose a VIP, each with the index of the node for which it is reported.
     pub errors: Vec<(usize, Finding)>,
     /// The other inconsistencies, which are warnings, each with the index of its node.
     pub findings: Vec<(usize, Finding)>,
@@ -20,14 +21,24 @@ pub struct Cluster {
 /// Checks that the nodes' configurations are consistent, assuming that they share one LAN.
 pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     let settings: Vec<NodeSettings> = nodes.iter().map(|node| settings_with_secrets(node.model)).collect();
-    let nodes = nodes.iter().zip(&settings).map(|(node, settings)| Node { name: node.name, settings });
-    let comparison = Comparison::new(&nodes.collect::<Vec<_>>());
+    let compared = nodes.iter().zip(&settings).map(|(node, settings)| Node { name: node.name, settings });
+    let comparison = Comparison::new(&compared.collect::<Vec<_>>());
     let mut cluster = Cluster { roles: comparison.roles(), ..Cluster::default() };
+
+    let mut unbacked = UnbackedVips::find(nodes, &comparison);
     for found in comparison.inconsistencies() {
-        let list =
-            if found.effect == Effect::SplitBrain { &mut cluster.errors } else { &mut cluster.findings };
+        let loses_vip = match found.effect {
+            // This inconsistency stands for all instances of the node.
+            Effect::NoPartner => unbacked.remove_node(found.node),
+            _ => found.loses_vip,
+        };
+        let is_error = loses_vip || found.effect == Effect::SplitBrain;
+        let list = if is_error { &mut cluster.errors } else { &mut cluster.findings };
         list.push((found.node, finding(found)));
     }
+    cluster.errors.extend(unbacked.into_findings(nodes));
+
+    traffic::compare(nodes, &comparison, &mut cluster.findings);
     cluster
 }
 

@@ -102,7 +102,10 @@ fn differences_that_the_protocol_tolerates_are_not_split_brain() {
         (signed("enforce"), text("auth_hmac {;key 1 file:/etc/keepalived/key;active_key 1;}")),
         (text("version 3;advert_int 1"), text("version 3;advert_int 2")),
         (text("version 3"), text("version 3;v3_checksum_as_v2")),
-        (text(""), text("virtual_ipaddress {;10.0.0.101/24;10.0.0.100/24;}")),
+        (
+            text("virtual_ipaddress {;10.0.0.100;10.0.0.101;}"),
+            text("virtual_ipaddress {;10.0.0.101;10.0.0.100;}"),
+        ),
         (unicast(1, "2", "version 3;old_unicast_checksum"), unicast(2, "1", "version 3")),
         (unicast(1, "2", "unicast_ttl 10"), unicast(2, "1 min_ttl 10", "")),
         (unicast(1, "2", ""), text("unicast_peer {;10.0.0.1;}")),
@@ -150,6 +153,10 @@ fn a_link_local_vip_and_a_vrid_may_be_reused_on_another_link() {
     }
 }
 
+fn split_brains(cluster: &Cluster) -> Vec<&(usize, super::Finding)> {
+    cluster.errors.iter().filter(|(_, error)| error.text.starts_with("split brain")).collect()
+}
+
 /// Returns an instance that is named after its VRID. `;` separates the `vips`.
 fn router(vrid: u8, priority: u8, vips: &str) -> String {
     node(priority, &format!("virtual_router_id {vrid};virtual_ipaddress {{;{vips};}}"))
@@ -163,12 +170,12 @@ fn a_vip_in_different_instances_on_two_nodes_is_split_brain() {
         router(51, 100, "10.0.0.100") + &router(52, 150, "10.0.0.102;10.0.0.101"),
     ]);
     let expected = "VIP 10.0.0.101 has VRID 51 on a and VRID 52 on b";
-    assert!(matches!(&found.errors[..], [(1, error)] if error.text.contains(expected)), "{found:?}");
+    assert!(matches!(split_brains(&found)[..], [(1, error)] if error.text.contains(expected)), "{found:?}");
 }
 
 #[test]
 fn a_link_local_vip_is_contested_unless_the_other_vips_are_disjoint() {
-    let errors = |one, other| cluster(&[router(51, 150, one), router(52, 100, other)]).errors.len();
+    let errors = |one, other| split_brains(&cluster(&[router(51, 150, one), router(52, 100, other)])).len();
     assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1;2001:db8:2::1"), 0);
     assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1;2001:db8:1::1"), 1);
     assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1"), 1);
@@ -204,8 +211,8 @@ fn a_node_that_tracks_fewer_checks_is_reported_whatever_their_names() {
 #[test]
 fn excluded_vips_are_compared() {
     let excluded = "virtual_ipaddress_excluded {;10.0.0.77/24;}";
-    assert_eq!(cluster(&[node(150, excluded), node(100, excluded)]).findings, []);
-    let found = cluster(&[node(150, excluded), node(100, "")]).findings;
+    assert_eq!(cluster(&[node(150, excluded), node(100, excluded)]).errors, []);
+    let found = cluster(&[node(150, excluded), node(100, "")]).errors;
     let is_expected = |one: &super::Finding| one.code == "addresses-differ" && one.text.contains("10.0.0.77");
     assert!(matches!(&found[..], [(1, one)] if is_expected(one)), "{found:?}");
 }

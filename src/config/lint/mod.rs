@@ -11,12 +11,16 @@ mod instances;
 mod nodes;
 mod probes;
 mod problem_codes;
+mod script_user;
 mod scripts;
 mod servers;
 mod subnets;
 mod takeovers;
 #[cfg(test)]
 mod tests;
+mod traffic;
+mod unbacked_vips;
+mod vips;
 
 pub use catalog::{ALL, Lint};
 pub use cluster::{Cluster, lint_cluster};
@@ -24,6 +28,9 @@ pub use finding::{Finding, Member};
 pub use problem_codes::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;
+
+/// The code of [`nothing_to_run`].
+pub const NOTHING_TO_RUN: &str = "nothing-to-run";
 
 /// Returns the documentation of every lint code and problem code, lints first. [`Lint::title`] is a one-line summary.
 pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
@@ -45,7 +52,7 @@ pub fn nothing_to_run(model: &Model) -> Option<Finding> {
         && statics.routes.is_empty()
         && statics.rules.is_empty();
     is_empty.then(|| Finding {
-        code: "nothing-to-run",
+        code: NOTHING_TO_RUN,
         block: "",
         name: String::new(),
         keyword: "",
@@ -57,8 +64,10 @@ pub fn nothing_to_run(model: &Model) -> Option<Finding> {
 pub fn lint(model: &Model) -> Vec<Finding> {
     let mut found = Vec::new();
     scripts::lint(model, &mut found);
+    found.extend(script_user::lint(model));
     probes::lint(model, &mut found);
     instances::lint(model, &mut found);
+    vips::lint(model, &mut found);
     servers::lint(model, &mut found);
     bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);

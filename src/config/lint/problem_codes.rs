@@ -8,7 +8,8 @@ pub static READING: &[Lint] = &[
         code: "adjusted",
         title: "a setting is changed or ignored",
         why: "Like keepalived, vrrpd changes or ignores the setting and continues, so the running configuration \
-              differs from the file. The message names what takes effect.",
+              differs from the file. The message names what takes effect. For `vrrpd check`, this is an error only if \
+              the node then does not work as intended.",
         example: "vrrp_instance web {\n    interface eth0\n    virtual_router_id 51\n    authentication {\n        auth_type PASS\n        auth_pass longerthan8\n    }\n    virtual_ipaddress { 10.0.0.100/24 }\n}",
         remedy: "Set the value that takes effect, or remove the ignored setting.",
     },

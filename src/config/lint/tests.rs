@@ -257,13 +257,20 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "fencing-differs",
         "lease-differs",
         "multicast-differs",
+        "network-address",
+        "no-script-user",
         "nodes-differ",
         "nothing-to-run",
+        "prefix-differs",
         "readable-password",
+        "routes-differ",
+        "rules-differ",
         "services-differ",
+        "short-prefix",
         "sync-daemon-differs",
         "ttl-rejected",
         "unusable-regex",
+        "vip-is-source",
         "vrid-differs",
         "weight-too-small",
     ]
@@ -388,10 +395,11 @@ fn a_group_with_split_priorities_has_no_master() {
     };
     let found = |a: Model, b: Model| {
         let cluster = lint_cluster(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
-        let never_master = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
+        let never_master = cluster.errors.iter().any(|(_, found)| found.code == "never-master");
         let all = |role: &String| role.contains("no stable MASTER, because the members of sync group `g`");
         assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == never_master));
-        cluster.findings.into_iter().map(|(node, found)| (node, found.code, found.text)).collect::<Vec<_>>()
+        assert_eq!(cluster.findings, []);
+        cluster.errors.into_iter().map(|(node, found)| (node, found.code, found.text)).collect::<Vec<_>>()
     };
     let text = |node, ours, other, theirs| {
         format!(

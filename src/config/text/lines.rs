@@ -277,6 +277,15 @@ impl Lines {
         self.last_global_defs
     }
 
+    /// Whether the same text follows both positions on their preprocessed lines.
+    pub(crate) fn are_equal_from(&self, first: Position, second: Position) -> bool {
+        let rest = |position: Position| {
+            let line = self.live(position.line)??;
+            Some(line.get(position.offset as usize..)?.trim_end().to_owned())
+        };
+        rest(first).is_some_and(|text| Some(text) == rest(second))
+    }
+
     /// Returns the text of the preprocessed configuration line at `index`. Returns `Some(None)` if the parser must skip
     /// that line, and `None` past the last line.
     pub(crate) fn live(&self, index: u32) -> Option<Option<Text>> {

@@ -12,6 +12,7 @@ mod links;
 mod model;
 mod notification;
 mod permissions;
+mod port_rule;
 mod script_content;
 mod scripts;
 mod shrinking_drain;

@@ -8,10 +8,12 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::config::{Command, Given, VirtualServer, VirtualServerGroup};
 
+use super::port_rule::PortRule;
 use super::scripts::keepalived_tries;
 use super::{script_content, scripts};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, ServerDraft};
+use crate::impact::Impact;
 use crate::incremental::ServerUpdate;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -241,7 +243,13 @@ impl<'b> ServerValidator<'b, '_> {
         } else {
             if self.draft.server.protocol.is_none() {
                 self.draft.server.protocol = Some(Protocol::Udp);
-                self.context.harmless(position, "virtual_server", "has no `protocol`; UDP is used");
+                let impact = if self.has_udp_check() { Impact::Harmless } else { Impact::Unintended };
+                self.context.adjusted_with(
+                    impact,
+                    position,
+                    "virtual_server",
+                    "has no `protocol`; UDP is used",
+                );
             }
             if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
                 self.draft.server.one_packet = false;
@@ -259,6 +267,11 @@ impl<'b> ServerValidator<'b, '_> {
             let what = self.context.problems.describe_missing("lb_algo") + "; wlc is used";
             self.context.harmless(position, "virtual_server", what);
         }
+    }
+
+    fn has_udp_check(&self) -> bool {
+        let mut checkers = self.draft.real_servers.iter().flat_map(|real| &real.value.checkers);
+        checkers.any(|checker| matches!(checker, Checker::Udp(_) | Checker::Dns(_)))
     }
 
     fn remove_duplicates(&mut self) {
@@ -321,24 +334,21 @@ impl<'b> ServerValidator<'b, '_> {
             let position = self.draft.position_of("hysteresis");
             if quorum > 0 {
                 let what = format!("must be less than `quorum`; {most} is used");
-                self.context.adjusted(position, "hysteresis", what);
+                self.context.tolerable(position, "hysteresis", what);
             }
         }
     }
 
     /// Reports real and sorry servers whose port differs from the service's. Only NAT can rewrite the port.
     fn ports(&mut self) {
-        let (services, marks) = (self.service_ports(), self.has_marks());
-        let differs = |port: u16| port != 0 && (marks || services.iter().any(|service| *service != port));
+        let mut ports = PortRule::new(self.service_ports(), self.has_marks());
         // Addresses of a group may have several ports, so a real server keeps its port for its name and its
         // checks.
         let has_group = matches!(self.draft.server.service, Service::Group(_));
-        let what = "port differs from the virtual server's, which only NAT supports; the virtual server's \
-                    port is used";
         for real in &mut self.draft.real_servers {
             let RealServer { forwarding, port, checkers, .. } = &mut real.value;
-            if *forwarding != Some(Forwarding::Nat) && differs(*port) {
-                self.context.harmless(real.position, "real_server", what);
+            if *forwarding != Some(Forwarding::Nat) && ports.is_replaced(*port) {
+                ports.report(*port, real.position, "real_server", self.context);
                 if has_group {
                     continue;
                 }
@@ -351,9 +361,9 @@ impl<'b> ServerValidator<'b, '_> {
         }
         if let Some(sorry) = &mut self.draft.sorry {
             let SorryServer { forwarding, port, .. } = &mut sorry.value;
-            if *forwarding != Some(Forwarding::Nat) && differs(*port) {
+            if *forwarding != Some(Forwarding::Nat) && ports.is_replaced(*port) {
+                ports.report(*port, sorry.position, "sorry_server", self.context);
                 *port = if has_group { *port } else { 0 };
-                self.context.harmless(sorry.position, "sorry_server", what);
             }
         }
     }

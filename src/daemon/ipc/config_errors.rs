@@ -63,6 +63,9 @@ struct Entry {
     source_digest: u64,
     /// Whether the error disables a health check, which the VRRP or checker process reports as `check_disabled`.
     is_check: bool,
+    /// Whether the node works as intended in spite of the error, so that it is no health problem.
+    #[serde(default)]
+    is_tolerable: bool,
     /// When a configuration with this error was first read.
     since: Instant,
 }
@@ -78,6 +81,7 @@ impl Entry {
             public_text,
             source_digest: digest(words().chain([code])),
             is_check: code == "script" && words().any(declares_check),
+            is_tolerable: false,
             since: now,
         }
     }
@@ -113,7 +117,8 @@ impl ConfigErrors {
     pub(crate) fn of<M>(reading: &Reading<M>, now: Instant) -> Self {
         let mut entries = Vec::new();
         for error in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
-            entries.push(Entry::of(error.problem(), error.public_message(), now));
+            let entry = Entry::of(error.problem(), error.public_message(), now);
+            entries.push(Entry { is_tolerable: !error.fails_check(), ..entry });
         }
         Self { entries, text_digest: reading.text_digest() }
     }
@@ -162,7 +167,7 @@ impl ConfigErrors {
     /// Returns one `config_error` for each file with errors that can affect the daemon's behavior.
     pub(crate) fn problems(&self) -> Vec<Problem> {
         let mut files: Vec<(&str, Vec<&Entry>)> = Vec::new();
-        for entry in self.entries.iter().filter(|entry| !entry.is_check) {
+        for entry in self.entries.iter().filter(|entry| !entry.is_check && !entry.is_tolerable) {
             if let Some((_, entries)) = files.iter_mut().find(|(file, _)| *file == entry.file) {
                 entries.push(entry);
             } else if files.len() < MAX_FILES {
@@ -307,6 +312,13 @@ mod tests {
             assert_eq!(errors.added_to(&running), None, "{lines}{blocks}");
             assert_eq!(errors.problems(), [], "{lines}{blocks}");
         }
+    }
+
+    #[test]
+    fn an_error_that_passes_the_check_rejects_a_reload_but_is_no_health_problem() {
+        let errors = errors("priority 100;nb_get_retry 3");
+        assert!(errors.added_to(&ConfigErrors::default()).is_some());
+        assert_eq!(errors.problems(), []);
     }
 
     #[test]

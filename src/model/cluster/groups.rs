@@ -103,7 +103,9 @@ fn check_group<'s>(
          node the highest priority for all members",
         group.name, nodes[node].name, won.member, lost.member
     );
-    Some(Inconsistency::new(node, other, "never-master", Block::SyncGroup, &group.name, "group", text))
+    let inconsistency =
+        Inconsistency::new(node, other, "never-master", Block::SyncGroup, &group.name, "group", text);
+    Some(Inconsistency { loses_vip: true, ..inconsistency })
 }
 
 fn winners_of_preempting<'s>(routers: &[Vec<Router<'s>>]) -> Winners<'s> {
@@ -125,10 +127,10 @@ fn winners_of_preempting<'s>(routers: &[Vec<Router<'s>>]) -> Winners<'s> {
 }
 
 fn nodes_with_highest_priority(router: &Router<'_>) -> BTreeSet<usize> {
-    let highest = router.members().iter().map(|member| member.instance.priority).max();
+    let highest = router.members().iter().map(|member| member.instance.healthy_priority()).max();
     let mut nodes = BTreeSet::new();
     for member in router.members() {
-        if Some(member.instance.priority) == highest {
+        if Some(member.instance.healthy_priority()) == highest {
             nodes.insert(member.node);
         }
     }

@@ -24,6 +24,8 @@ pub struct Inconsistency {
     pub keyword: &'static str,
     /// The consequence for the cluster.
     pub effect: Effect,
+    /// Whether a VIP has no lasting holder, either at once or after a failover.
+    pub loses_vip: bool,
     /// Whether NAT or a secondary address may explain it, which the configurations do not show.
     pub may_be_nat: bool,
     /// Whether one of the two nodes reports a `# vrrpd: allow` comment for it.
@@ -94,6 +96,7 @@ impl Inconsistency {
             rival: None,
             keyword,
             effect: Effect::Difference,
+            loses_vip: false,
             may_be_nat: false,
             is_allowed: false,
             text,

@@ -104,35 +104,33 @@ fn compare_vips(
     let a = nodes[first.node].name;
     let b = nodes[second.node].name;
     for missing in missing_addresses(a, &first.instance.addresses, b, &second.instance.addresses) {
-        found.push(missing_vips(second, first.node, "virtual_ipaddress", "address", missing));
+        found.push(missing_vips(first, second, "virtual_ipaddress", "address", missing));
     }
     for missing in missing_addresses(a, &first.instance.excluded, b, &second.instance.excluded) {
-        found.push(missing_vips(
-            second,
-            first.node,
-            "virtual_ipaddress_excluded",
-            "excluded address",
-            missing,
-        ));
+        found.push(missing_vips(first, second, "virtual_ipaddress_excluded", "excluded address", missing));
     }
 }
 
-/// Reports a difference in the block `keyword` between `member` and its counterpart on the node `other`.
+/// Reports a difference in the block `keyword` between two instances, for the second one.
 fn missing_vips(
-    member: NodeInstance<'_>,
-    other: usize,
+    first: NodeInstance<'_>,
+    second: NodeInstance<'_>,
     keyword: &'static str,
     noun: &str,
     missing: Missing<'_, IpAddr>,
 ) -> Inconsistency {
     let Missing { has, lacks, addresses } = missing;
     let plural = if addresses.len() == 1 { "" } else { "es" };
+    // A VIP is not lost if the other node lists it in the other block.
+    let loses_vip =
+        [first, second].iter().any(|member| !addresses.is_subset(&member.instance.vips().collect()));
     let vips = list(addresses);
 
     let text =
         format!("`{keyword}` lists {vips} on {has} but not on {lacks}; use the same VIPs on all nodes");
     Inconsistency {
         summary: Some(format!("{has} has the {noun}{plural} {vips} and {lacks} does not")),
-        ..Inconsistency::of_instance(member, other, "addresses-differ", keyword, text)
+        loses_vip,
+        ..Inconsistency::of_instance(second, first.node, "addresses-differ", keyword, text)
     }
 }

@@ -77,9 +77,14 @@ pub struct NotifyScripts {
 impl NotifyScripts {
     /// Whether any script is configured.
     pub fn has_any(&self) -> bool {
+        self.commands().next().is_some()
+    }
+
+    /// Iterates over the scripts that are configured.
+    pub fn commands(&self) -> impl Iterator<Item = &Command> {
         let Self { master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert, .. } = self;
         [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
             .into_iter()
-            .any(Option::is_some)
+            .filter_map(Option::as_deref)
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, ReceivePolicy};
+use crate::impact::Impact;
 use crate::keyword::line::{
     I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
 };
@@ -45,7 +46,7 @@ pub(super) fn announce_gap(gap: &mut Duration, line: &mut Line<'_, '_>) -> LineR
     let is_zero = decimal(line.first()?, 6).is_some_and(|value| value.micros == 0);
     match line.seconds(6, 1, U32) {
         Err(Rejected { position, problem }) if is_zero && gap.is_zero() => {
-            line.context.problems.add_harmless_for_keyword(position, problem, line.keyword);
+            line.report_with(Impact::Harmless, position, problem);
         }
         result => *gap = result?,
     }
@@ -121,7 +122,7 @@ pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> 
     let value = number::<i64>(word, i64::from(i32::MIN), I32)?;
     let limited = value.clamp(1, 99);
     if limited != value {
-        line.adjusted(word.position, format!("must be 1 to 99; {limited} is used instead of {value}"));
+        line.tolerable(word.position, format!("must be 1 to 99; {limited} is used instead of {value}"));
     }
     *setting = u8::try_from(limited).ok();
     Ok(())
@@ -171,7 +172,7 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
     };
     if let Some(unknown) = overruled {
         let what = "names an account that does not exist; a later `script_user` overrides it";
-        line.adjusted(unknown.position, what);
+        line.tolerable(unknown.position, what);
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use super::real_server::REAL_SERVER;
 use super::shared::{HasDefaults, commands, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, ServerDraft};
+use crate::impact::Impact;
 use crate::keyword::line::{I32, Line, LineResult, Rejected, U32, expected, number, plain_address};
 use crate::keyword::script_kind::ScriptKind;
 use crate::keyword::table::{Keyword, Table};
@@ -50,12 +51,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
         Row::words("lvs_method", USAGE, method),
         // Persistence.
         Row::words("persistence_engine", "<name>", engine),
-        Row::words("persistence_timeout", "[<1-2678400>]", |d, l| {
-            let seconds = if l.arguments().is_empty() { 360 } else { l.number(1, 2_678_400)? };
-            d.server.persistence = Some(Duration::from_secs(seconds));
-            Ok(())
-        })
-        .bare_is_allowed(),
+        Row::words("persistence_timeout", "[<1-2678400>]", persistence_timeout).bare_is_allowed(),
         Row::words("persistence_granularity", "<mask>|<prefix length>", granularity),
         // Health check and quorum settings.
         Row::flag("alpha", |d| d.server.defaults.alpha = Some(true)),
@@ -201,6 +197,18 @@ fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag
         line.adjusted(line.position(), format!("must follow `lb_algo {own}` and is ignored"));
     } else if let Some(flag) = draft.server.scheduler_flags.get_mut(flag).filter(|_| named == Some(own)) {
         *flag = true;
+    }
+    Ok(())
+}
+
+fn persistence_timeout(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
+    let seconds = if line.arguments().is_empty() { Ok(360) } else { line.number(1, 2_678_400) };
+    match seconds {
+        // keepalived ignores a 0, which leaves persistence off as its author meant.
+        Err(rejected) if &**line.first()? == "0" && draft.server.persistence.is_none() => {
+            line.report_with(Impact::Tolerable, rejected.position, rejected.problem);
+        }
+        seconds => draft.server.persistence = Some(Duration::from_secs(seconds?)),
     }
     Ok(())
 }

@@ -67,8 +67,11 @@ pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
 /// Parses a string value. Repeating the keyword is reported, and the last value applies.
 pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    if name.replace(word.to_string()).is_some() {
-        line.adjusted(line.position(), "is set more than once; the last value is used");
+    let what = "is set more than once; the last value is used";
+    match name.replace(word.to_string()) {
+        Some(earlier) if earlier == **word => line.tolerable(line.position(), what),
+        Some(_) => line.adjusted(line.position(), what),
+        None => {}
     }
     Ok(())
 }

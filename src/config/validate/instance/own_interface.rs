@@ -69,7 +69,7 @@ fn check_address_vmacs(draft: &InstanceDraft, context: &mut Context<'_>) {
     let own = draft.interface.as_ref().map(|interface| &interface.value);
     for vmac in draft.address_vmacs.iter().filter(|vmac| vmac.value.is_none() || vmac.value.as_ref() == own) {
         let what = "on a VIP is redundant, because it is already set for the instance";
-        context.adjusted(vmac.position, "use_vmac", what);
+        context.tolerable(vmac.position, "use_vmac", what);
     }
 }
 

@@ -77,7 +77,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
                 context.adjusted(tracked.position, "track_interface", what);
                 continue;
             }
-            Some(why) => context.adjusted(tracked.position, "track_interface", why),
+            Some(why) => context.tolerable(tracked.position, "track_interface", why),
             None => {}
         }
         draft.tracks.interfaces.push(tracked);

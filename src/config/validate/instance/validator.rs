@@ -14,6 +14,7 @@ use super::interval::{centiseconds, whole_seconds};
 use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, Located, TrackDrafts, values};
+use crate::impact::Impact;
 use crate::problem_kind::ProblemKind;
 use crate::validate::notification;
 
@@ -200,7 +201,7 @@ impl InstanceValidator<'_, '_> {
         let has_no_peer = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
         if !self.draft.peers.is_empty() || has_no_peer {
             if let Some(group) = self.draft.mcast_dst_ip.take() {
-                self.context.adjusted(
+                self.context.tolerable(
                     group.position,
                     "mcast_dst_ip",
                     "is ignored, because the instance has `unicast_peer`",
@@ -266,9 +267,11 @@ impl InstanceValidator<'_, '_> {
         let basics = self.basics;
         let mut never = self.draft.nopreempt;
         if let Some(position) = never.take_if(|_| basics.priority.is_owner()) {
-            self.context.harmless(position, "nopreempt", "is ignored, because the instance has priority 255");
+            let what = "is ignored, because the instance has priority 255";
+            self.context.adjusted_with(Impact::Unintended, position, "nopreempt", what);
         } else if let Some(position) = never.take_if(|_| basics.state == InitialState::Master) {
-            self.context.harmless(
+            self.context.adjusted_with(
+                Impact::Unintended,
                 position,
                 "nopreempt",
                 "is ignored, because the instance has `state MASTER`; remove it, or use `state BACKUP` and checks \
@@ -288,11 +291,10 @@ impl InstanceValidator<'_, '_> {
             (_, _, Some(_)) => "`nopreempt`",
             (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
         };
-        self.context.harmless(
-            position,
-            "preempt_delay",
-            format!("is ignored, because the instance has {why}"),
-        );
+        // A node that does not preempt needs no delay.
+        let impact = if self.draft.nopreempt.is_some() { Impact::Harmless } else { Impact::Unintended };
+        let what = format!("is ignored, because the instance has {why}");
+        self.context.adjusted_with(impact, position, "preempt_delay", what);
         if never.is_some() { Preemption::Never } else { Preemption::Immediate }
     }
 
@@ -457,7 +459,9 @@ impl InstanceValidator<'_, '_> {
             return self.unusable(&missing);
         }
         let (keyword, what) = ("vrrp_instance", format!("`{}` {missing}", self.draft.name.value));
-        self.context.problems.add(self.draft.name.position, ProblemKind::Doubtful { keyword, what });
+        let impact = if self.draft.excluded.is_empty() { Impact::Unintended } else { Impact::Harmless };
+        let problem = ProblemKind::Doubtful { keyword, what };
+        self.context.problems.add_with_impact(self.draft.name.position, problem, None, impact);
         true
     }
 }

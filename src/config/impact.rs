@@ -1,0 +1,59 @@
+//! Decides which configuration problems fail `--check-config`, and which make the daemon reject a reload.
+//!
+//! The check fails if the daemon would not start, or if it ignores or changes a line so that the node does not do what
+//! its author evidently meant. Neither the code of a problem nor the exit status of `keepalived -t` tells that.
+
+use super::obsolete;
+use super::problem_kind::ProblemKind;
+
+/// What a configuration problem means for the node that runs with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Impact {
+    /// The node works as intended, because a default applies or the setting is not needed.
+    Harmless,
+    /// The node works as intended, although a line is invalid.
+    Tolerable,
+    /// Every line is valid, but the node does not work as intended.
+    Unintended,
+    /// A line is invalid, and the node does not work as intended.
+    Harmful,
+}
+
+impl Impact {
+    /// Returns the impact of a kind of problem. The code that reports a problem overrides it if it knows better.
+    pub(crate) fn of(kind: &ProblemKind) -> Self {
+        match kind {
+            ProblemKind::UnknownKeyword { word, .. } if obsolete::message(word).is_some() => Self::Tolerable,
+            ProblemKind::IncludeWithoutMatch { strict: false, .. }
+            | ProblemKind::IncludeUnread { strict: false, .. }
+            | ProblemKind::ExecutableMainFile
+            | ProblemKind::SeveralMainFiles { .. }
+            | ProblemKind::LongEnd { .. }
+            | ProblemKind::LoneReturn
+            | ProblemKind::Lookalike { .. }
+            | ProblemKind::CutValue { .. }
+            | ProblemKind::ListedTwice { .. }
+            | ProblemKind::RedefinedCheck { .. }
+            | ProblemKind::Redundant { .. }
+            | ProblemKind::Remark { .. }
+            | ProblemKind::Doubtful { .. }
+            | ProblemKind::Deprecated { .. }
+            | ProblemKind::NoNamespace { .. }
+            | ProblemKind::NamesKeepalived { .. }
+            | ProblemKind::NoScriptSecurity
+            | ProblemKind::ExposedSecret { .. }
+            | ProblemKind::NoEffectYet { .. } => Self::Harmless,
+            _ => Self::Harmful,
+        }
+    }
+
+    /// Whether `--check-config` fails by default.
+    pub(crate) fn fails_check(self) -> bool {
+        matches!(self, Self::Unintended | Self::Harmful)
+    }
+
+    /// Whether the daemon rejects a reload that adds the problem.
+    pub(crate) fn rejects_reload(self) -> bool {
+        matches!(self, Self::Tolerable | Self::Harmful)
+    }
+}
