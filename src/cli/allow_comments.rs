@@ -65,6 +65,18 @@ impl<'a> AllowComments<'a> {
         line != 0 && self.codes_at(file, line).any(|listed| listed == code)
     }
 
+    /// Returns the lints that comments allow in each top-level block of the configuration.
+    pub(super) fn by_block(&mut self, request: &Request<'_>) -> AllowedLints {
+        let mut allowed = AllowedLints::new();
+        for (block, file, line) in Outline::of(request, self.source).places() {
+            // The rest of a comment is free text, which must not be sent to other nodes.
+            for lint in self.codes_at(file, line).filter_map(lint::find) {
+                allowed.entry(lint.code.to_owned()).or_default().insert(block.to_owned());
+            }
+        }
+        allowed
+    }
+
     fn codes_at(&mut self, file: &Arc<Path>, line: u32) -> impl Iterator<Item = &str> {
         let comments = self.of_file(file);
         let nearby = [line, line.saturating_sub(1)].into_iter().filter_map(move |line| comments.get(&line));
@@ -78,21 +90,14 @@ impl<'a> AllowComments<'a> {
 
 /// Returns the lints that comments allow in each top-level block. `sources` are the files that `request` has read.
 pub(crate) fn allowed_lints(request: &Request<'_>, sources: &Sources) -> AllowedLints {
-    let mut allowed = AllowedLints::new();
     let source = FileSource::default();
     let by_file = sources.files().map(|file| (file.into(), comments_in(file, &source))).collect();
     let mut comments = AllowComments { source: &source, by_file };
     // The outline parses the whole configuration again.
     if comments.by_file.values().all(HashMap::is_empty) {
-        return allowed;
+        return AllowedLints::new();
     }
-    for (block, file, line) in Outline::of(request, &source).places() {
-        // The rest of a comment is free text, which must not be sent to other nodes.
-        for lint in comments.codes_at(file, line).filter_map(lint::find) {
-            allowed.entry(lint.code.to_owned()).or_default().insert(block.to_owned());
-        }
-    }
-    allowed
+    comments.by_block(request)
 }
 
 fn comments_in(path: &Path, source: &FileSource) -> HashMap<u32, Comment> {

@@ -29,6 +29,8 @@ struct Block {
     name: String,
     position: Position,
     keywords: Vec<(String, Position)>,
+    /// The positions of the statements in the blocks of those keywords, such as the VIPs.
+    entries: Vec<Position>,
 }
 
 impl Outline {
@@ -62,10 +64,11 @@ impl Outline {
         warning(&self.lines, position, code, text, false)
     }
 
-    /// Iterates over the lines to which [`Self::warning`] can point: the block's name, the file and the line number.
+    /// Iterates over the lines of each block, its keywords and their entries: the block's name, the file and the line number.
     pub fn places(&self) -> impl Iterator<Item = (&str, &Arc<Path>, u32)> {
         self.blocks.iter().flat_map(|block| {
             let positions = block.keywords.iter().map(|(_, position)| *position).chain([block.position]);
+            let positions = positions.chain(block.entries.iter().copied());
             let lines = positions.filter_map(|position| self.lines.physical(position));
             lines.map(|line| (block.name.as_str(), line.file, line.number))
         })
@@ -89,6 +92,7 @@ fn block(statement: Statement) -> Block {
         keyword: statement.keyword().to_owned(),
         name: name.join(" "),
         position: statement.position(),
+        entries: inside.clone().flat_map(Statement::children).map(Statement::position).collect(),
         keywords: inside.map(|one| (one.keyword().to_owned(), one.position())).collect(),
     }
 }

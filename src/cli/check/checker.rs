@@ -59,13 +59,7 @@ impl<'a> ConfigChecker<'a> {
             Some(node) => self.expand(&node),
             None => ConfigNode::of_each(files),
         };
-        let mut results: Vec<NodeResult> = nodes.iter().map(|node| self.check_node(node)).collect();
-        for problem in results.iter_mut().flat_map(|result| &mut result.problems) {
-            // A single file may be a fragment, but each file of a cluster is a node's whole configuration.
-            if problem.code == NOTHING_TO_RUN {
-                problem.severity = Severity::Error;
-            }
-        }
+        let results: Vec<NodeResult> = nodes.iter().map(|node| self.check_member(node)).collect();
         let cluster = compare(&nodes, &results).unwrap_or_default();
         for (index, (node, result)) in nodes.iter().zip(results).enumerate() {
             for problem in self.locate_for(node, index, &cluster.errors) {
@@ -121,6 +115,19 @@ impl<'a> ConfigChecker<'a> {
         reading.problems.retain(|problem| self.options.lint_policy.fails(problem));
         problems.extend(warnings);
         NodeResult { status: reading.exit_status().into(), problems, model: reading.model }
+    }
+
+    /// Like [`Self::check_node`], for a node that is then compared with others.
+    fn check_member(&mut self, node: &ConfigNode<'_>) -> NodeResult {
+        let mut result = self.check_node(node);
+        // A single file may be a fragment, but each file of a cluster is a node's whole configuration.
+        for problem in result.problems.iter_mut().filter(|problem| problem.code == NOTHING_TO_RUN) {
+            problem.severity = Severity::Error;
+        }
+        if let Some(model) = &mut result.model {
+            model.allowed_lints = self.comments.by_block(&request(self.options, node));
+        }
+        result
     }
 
     /// Removes the problems that `--allow` or a comment suppresses, unless they prevent the start.

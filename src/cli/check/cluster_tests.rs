@@ -103,17 +103,34 @@ fn a_difference_that_changes_traffic_is_a_warning() {
 }
 
 #[test]
-fn forwarding_methods_are_compared() {
-    let director = |priority, method: &str| {
-        node(priority, "")
-            + &format!(
-                "virtual_server 10.0.0.100 80 {{|lb_algo rr|lb_kind {method}|protocol TCP|real_server 10.0.0.11 80 {{|}}|}}|"
-            )
-    };
-    let warnings =
-        |method| codes(&check(&[&director(150, "DR"), &director(100, method)], &[]), Severity::Warning);
-    assert_eq!(warnings("NAT"), ["servers-differ"]);
-    assert_eq!(warnings("DR"), [""; 0]);
+fn real_servers_are_compared_apart_from_local_values() {
+    let server = "virtual_server 10.0.0.100 80 {|lb_algo rr|delay_loop 5|lb_kind DR|protocol TCP|\
+                  real_server 10.0.0.11 80 {|weight 1|HTTP_GET {|connect_port 80|url {|path /up|}|}|}|}|";
+    for (old, new, expected) in [
+        ("lb_kind DR", "lb_kind NAT", Some("servers-differ")),
+        ("connect_port 80", "connect_port 81", Some("servers-differ")),
+        ("/up", "/pu", Some("servers-differ")),
+        ("weight 1", "weight 0", Some("servers-differ")),
+        ("weight 1", "weight 5", None),
+        ("connect_port 80", "bindto 10.0.0.2|connect_timeout 2", None),
+    ] {
+        let report = check(&[&(node(150, "") + server), &(node(100, "") + &server.replace(old, new))], &[]);
+        let mut warnings = codes(&report, Severity::Warning);
+        warnings.retain(|code| *code != "adjusted");
+        assert_eq!(warnings, expected.as_slice(), "{new}");
+    }
+}
+
+#[test]
+fn a_comment_allows_a_difference_on_either_node() {
+    let extra =
+        node(150, "virtual_ipaddress {|10.0.0.100/24|10.0.0.101/24 # vrrpd: allow addresses-differ|}");
+    let plain = node(100, "");
+    assert_eq!(check(&[&extra, &plain], &[]).status().code(), 0);
+    assert_eq!(check(&[&plain, &extra], &[]).status().code(), 0);
+
+    let other = second_instance(100).replace(".200/24", ".200/24|10.0.0.201/24");
+    assert_eq!(check(&[&(extra + &second_instance(150)), &(plain + &other)], &[]).status().code(), 5);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::sync::Arc;
 
-use vrrpd_config::{Problem, Severity};
+use vrrpd_config::{Problem, Severity, lint};
 use vrrpd_control::text::count;
 use vrrpd_model::text::visible;
 
@@ -147,7 +147,15 @@ impl Report {
             return format!("Check failed because of {causes}\n");
         }
         let codes: BTreeSet<&str> = warnings.iter().map(|warning| warning.code).collect();
+        // These codes stand for errors too, which the option would hide.
+        let is_risky = lint::READING.iter().any(|lint| codes.contains(lint.code));
         let codes = Vec::from_iter(codes).join(",");
+        if is_risky {
+            return format!(
+                "Check failed because of {causes}; correct the configuration, or add `# vrrpd: allow {codes}` to each \
+                 such line (`--allow` would also hide errors with the same code)\n"
+            );
+        }
         format!("Check failed because of {causes}; correct the configuration, or use `--allow {codes}`\n")
     }
 

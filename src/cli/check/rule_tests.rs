@@ -60,6 +60,8 @@ fn a_line_that_does_no_harm_is_a_warning_although_the_config_test_fails() {
         instance("track_interface {|eth0|}"),
         instance("virtual_rules {|from 10.0.0.0/24 table 7|}"),
         instance("state SLAVE"),
+        instance("notify_master \"\""),
+        instance("") + "global_defs {|notification_email_from|}|",
         instance("garp_master_delay 5;"),
         instance("notify /bin/true|notify /bin/true"),
         instance("nopreempt|preempt_delay 5"),
@@ -92,6 +94,7 @@ fn a_line_that_does_not_do_what_was_meant_is_an_error_that_can_be_allowed() {
         instance("state MASTER|nopreempt"),
         instance("state MASTER|preempt_delay 60"),
         instance("notify /bin/true|notify /bin/false"),
+        instance("") + "vrrp_sync_group one {|group {|web|}|group {|db|}|}|",
         instance("") + "global_defs {|",
         tracking("weight -20", "priority 255"),
         nat("persistence_timeout 60|persistence_timeout 0", ""),
@@ -191,4 +194,10 @@ fn script_security_without_a_user_is_a_warning() {
     ] {
         assert_eq!(codes(&text), [""; 0], "{text}");
     }
+}
+
+#[test]
+fn an_argument_in_place_of_the_user_of_a_script_is_a_warning() {
+    assert_eq!(codes(&instance("notify_master /bin/systemctl start haproxy")), ["remark"]);
+    assert_eq!(codes(&instance("notify_master \"/bin/systemctl start haproxy\" root")), [""; 0]);
 }

@@ -10,7 +10,7 @@ use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::IfName;
 
 use super::number::{decimal, integer, leading_integer};
-use super::script::{command, find_shell_syntax};
+use super::script::{command, find_shell_syntax, looks_like_argument};
 use crate::context::Context;
 use crate::draft::Located;
 use crate::impact::Impact;
@@ -98,6 +98,11 @@ impl<'l, 'c> Line<'l, 'c> {
 
     pub(super) fn reject(&mut self, rejected: Rejected) {
         self.report(rejected.position, rejected.problem);
+    }
+
+    /// Like [`Self::reject`], if the node works as intended without the line.
+    pub(super) fn tolerate(&mut self, rejected: Rejected) {
+        self.report_with(Impact::Tolerable, rejected.position, rejected.problem);
     }
 
     /// Runs `parser` on the line and reports the error that it returns, if any.
@@ -255,7 +260,11 @@ impl<'l, 'c> Line<'l, 'c> {
         if rest.matches('"').count() % 2 == 1 {
             return Err(Rejected { position: rest.position, problem: ProblemKind::UnclosedQuote });
         }
-        let made = self.command()?.ok_or_else(|| self.missing("a script"))?;
+        let Some(made) = self.command()? else {
+            // A template writes `""` for a script that is not set.
+            self.tolerate(self.missing("a script"));
+            return Ok(None);
+        };
         if let Some(account) = &made.account
             && !self.context.host.account(&account.user, account.group.as_deref())
         {
@@ -264,6 +273,12 @@ impl<'l, 'c> Line<'l, 'c> {
             let noted = !matches!(self.keyword, "startup_script" | "shutdown_script");
             self.report(rest.position, ProblemKind::Script { path, why, noted });
             return Ok(None);
+        }
+        // On a real host, the account has been looked up.
+        if !self.context.host.is_real() && made.account.as_ref().is_some_and(looks_like_argument) {
+            let what = "runs its script as the user that the second word names; put a command with arguments in \
+                        double quotes";
+            self.warn(rest.position, what);
         }
         self.warn_of_shell_syntax();
         Ok(Some(Located::new(made, rest.position)))

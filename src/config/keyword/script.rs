@@ -106,6 +106,15 @@ fn digits(rest: &mut std::str::Chars<'_>, mut value: Option<u32>, radix: u32) ->
     value
 }
 
+/// Whether the user of a script is more likely the first argument of a command that lacks its quotes.
+pub(super) fn looks_like_argument(account: &Account) -> bool {
+    // `backup` is missing, because Debian has such a user.
+    const ARGUMENTS: [&str; 9] =
+        ["start", "stop", "restart", "reload", "master", "fault", "MASTER", "BACKUP", "FAULT"];
+    let user = account.user.as_str();
+    user.starts_with('-') || user.contains('/') || ARGUMENTS.contains(&user)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -298,7 +298,8 @@ pub static ALL: &[Lint] = &[
         code: "servers-differ",
         title: "nodes have different virtual servers",
         why: "After a failover, clients reach different real servers, or none. A real server that is set up for one \
-              forwarding method (`lb_kind`) does not work with another.",
+              forwarding method (`lb_kind`) does not work with another, and a different health check can \
+              remove it on one node only.",
         example: "a.conf: virtual_server 10.0.0.100 80 { ... }\nb.conf: none",
         remedy: "Define the same virtual servers on every node, for example with a shared `include` file.",
     },

@@ -32,6 +32,9 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
             Effect::NoPartner => unbacked.remove_node(found.node),
             _ => found.loses_vip,
         };
+        if found.is_allowed {
+            continue;
+        }
         let is_error = loses_vip || found.effect == Effect::SplitBrain;
         let list = if is_error { &mut cluster.errors } else { &mut cluster.findings };
         list.push((found.node, finding(found)));
@@ -39,7 +42,15 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     cluster.errors.extend(unbacked.into_findings(nodes));
 
     traffic::compare(nodes, &comparison, &mut cluster.findings);
+    cluster.errors.retain(|(_, error)| !is_allowed(nodes, error));
+    cluster.findings.retain(|(_, finding)| !is_allowed(nodes, finding));
     cluster
+}
+
+/// Whether a comment in a block of the same name allows a finding, on any node.
+fn is_allowed(nodes: &[Member<'_>], finding: &Finding) -> bool {
+    let mut allowing_blocks = nodes.iter().filter_map(|node| node.model.allowed_lints.get(finding.code));
+    allowing_blocks.any(|blocks| blocks.contains(&finding.name))
 }
 
 fn settings_with_secrets(model: &Model) -> NodeSettings {

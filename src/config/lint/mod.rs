@@ -11,6 +11,7 @@ mod instances;
 mod nodes;
 mod probes;
 mod problem_codes;
+mod real_servers;
 mod script_user;
 mod scripts;
 mod servers;

@@ -1,15 +1,14 @@
-//! Compares the settings that decide where traffic goes after a failover: prefix lengths, routes, rules and forwarding
-//! methods. Running nodes do not exchange these, so only configuration files are compared.
+//! Compares the settings that decide where traffic goes after a failover: prefix lengths, routes, rules and real
+//! servers. Running nodes do not exchange these, so only configuration files are compared.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::cluster::Comparison;
-use vrrpd_model::config::virtual_server::{Forwarding, Protocol};
-use vrrpd_model::config::{Prefix, Route, RouteTable, Rule, RuleAction, VirtualServer, VrrpInstance};
+use vrrpd_model::config::{Prefix, Route, RouteTable, Rule, RuleAction, VrrpInstance};
 
-use super::{Finding, Member};
+use super::{Finding, Member, real_servers};
 
 /// An instance with the name of its node.
 #[derive(Clone, Copy)]
@@ -38,7 +37,7 @@ pub(super) fn compare(nodes: &[Member<'_>], comparison: &Comparison<'_>, found: 
 
     let Some(first) = nodes.first() else { return };
     for (index, node) in nodes.iter().enumerate().skip(1) {
-        found.extend(forwarding(first, node).into_iter().map(|finding| (index, finding)));
+        found.extend(real_servers::compare(first, node).into_iter().map(|finding| (index, finding)));
     }
 }
 
@@ -142,43 +141,4 @@ fn describe_rule(rule: &Rule) -> String {
         RuleAction::Table(table) => format!("{rule} table {table}"),
         _ => rule.to_string(),
     }
-}
-
-/// Returns a finding for each virtual server in which the two nodes reach a real server by different methods.
-fn forwarding(first: &Member<'_>, second: &Member<'_>) -> Vec<Finding> {
-    let identity = |server: &VirtualServer| (server.service.block_name(), server.protocol);
-    let on_first: FxHashMap<(String, Option<Protocol>), &VirtualServer> =
-        first.model.virtual_servers.iter().map(|server| (identity(server), server)).collect();
-
-    let mut findings = Vec::new();
-    for server in &second.model.virtual_servers {
-        let Some(counterpart) = on_first.get(&identity(server)) else { continue };
-        let Some(address) = differently_forwarded(counterpart, server) else { continue };
-        let name = server.service.block_name();
-        let text = format!(
-            "virtual server {name} reaches {address} with different forwarding methods on {} and {}; use the same \
-             `lb_kind` on all nodes",
-            first.name, second.name
-        );
-        findings.push(Finding {
-            code: "servers-differ",
-            block: "virtual_server",
-            name,
-            keyword: "lb_kind",
-            text,
-        });
-    }
-    findings
-}
-
-/// Returns the address of a real server that both virtual servers have, with different forwarding methods.
-fn differently_forwarded(first: &VirtualServer, second: &VirtualServer) -> Option<IpAddr> {
-    let methods: FxHashMap<(IpAddr, u16), Option<Forwarding>> =
-        first.real_servers.iter().map(|real| ((real.address, real.port), real.forwarding)).collect();
-    for real in &second.real_servers {
-        if methods.get(&(real.address, real.port)).is_some_and(|method| *method != real.forwarding) {
-            return Some(real.address);
-        }
-    }
-    None
 }

@@ -190,7 +190,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::boolean("vrrp_notify_priority_changes", |g, yes| g.notify.priority_changes = yes),
         Row::flag("fifo_write_vrrp_states_on_reload", |g| g.model.fifo_states_on_reload = true),
         // Mail settings.
-        Row::words("notification_email_from", "<address>", email_from).bare_is_error(),
+        Row::words("notification_email_from", "<address>", email_from).bare_is_allowed(),
         Row::words("smtp_server", "<host> [<port>]", smtp_server),
         Row::words("smtp_helo_name", "<name>", |g, l| {
             g.model.mail.helo_name = l.arguments().first().map(|word| word.to_string());

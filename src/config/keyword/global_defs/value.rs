@@ -216,6 +216,10 @@ fn may_be_host(word: &str) -> bool {
 
 /// Parses `notification_email_from`. Further arguments are reported and ignored.
 pub(super) fn email_from(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
+    if line.arguments().is_empty() {
+        line.tolerate(line.missing("<address>"));
+        return Ok(());
+    }
     draft.model.mail.from = Some(line.first()?.to_string());
     line.at_most(1)
 }

@@ -11,7 +11,6 @@ use super::real_server::REAL_SERVER;
 use super::shared::{HasDefaults, commands, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, ServerDraft};
-use crate::impact::Impact;
 use crate::keyword::line::{I32, Line, LineResult, Rejected, U32, expected, number, plain_address};
 use crate::keyword::script_kind::ScriptKind;
 use crate::keyword::table::{Keyword, Table};
@@ -206,7 +205,7 @@ fn persistence_timeout(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> Line
     match seconds {
         // keepalived ignores a 0, which leaves persistence off as its author meant.
         Err(rejected) if &**line.first()? == "0" && draft.server.persistence.is_none() => {
-            line.report_with(Impact::Tolerable, rejected.position, rejected.problem);
+            line.tolerate(rejected);
         }
         seconds => draft.server.persistence = Some(Duration::from_secs(seconds?)),
     }
