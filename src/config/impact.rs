@@ -7,7 +7,7 @@ use super::obsolete;
 use super::problem_kind::ProblemKind;
 
 /// What a configuration problem means for the node that runs with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Impact {
     /// The node works as intended, because a default applies or the setting is not needed.
     Harmless,

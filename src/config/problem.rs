@@ -131,6 +131,7 @@ pub(super) struct Problems {
     /// Number of problems added, including those that were not stored.
     added: usize,
     consequences: HashSet<Consequence>,
+    impacts: HashSet<Impact>,
     /// The keywords that have a problem with their arguments.
     invalid_keywords: HashSet<&'static str>,
     /// The logical lines whose values are secret according to the keyword tables.
@@ -138,8 +139,8 @@ pub(super) struct Problems {
 }
 
 impl Problems {
-    /// Records a configuration problem. After [`MAX_PROBLEMS`], only problems with a new [`Consequence`] are
-    /// stored, so that a file of garbage cannot exhaust memory.
+    /// Records a configuration problem. After [`MAX_PROBLEMS`], only problems with a new [`Consequence`] or
+    /// [`Impact`] are stored, so that a file of garbage cannot exhaust memory.
     pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
         self.add_related(position, kind, None);
     }
@@ -201,7 +202,8 @@ impl Problems {
         self.invalid_keywords.extend(found.keyword);
         let consequence = found.kind.consequence();
         let is_new_consequence = self.consequences.insert(consequence);
-        if is_new_consequence || self.found.len() < MAX_PROBLEMS {
+        let is_new_impact = self.impacts.insert(found.impact);
+        if is_new_consequence || is_new_impact || self.found.len() < MAX_PROBLEMS {
             self.found.push(found);
         }
     }

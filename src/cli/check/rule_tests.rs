@@ -201,3 +201,11 @@ fn an_argument_in_place_of_the_user_of_a_script_is_a_warning() {
     assert_eq!(codes(&instance("notify_master /bin/systemctl start haproxy")), ["remark"]);
     assert_eq!(codes(&instance("notify_master \"/bin/systemctl start haproxy\" root")), [""; 0]);
 }
+
+#[test]
+fn an_error_is_found_after_more_warnings_than_are_stored() {
+    let rules = "from 10.0.0.0/24 table 7|".repeat(10_001);
+    let text = instance(&format!("virtual_rules {{|{rules}}}"));
+    assert_eq!(status(&text, &[]), 0);
+    assert_eq!(status(&text.replace("interface eth0", "interface eth0|state MASTER|nopreempt"), &[]), 5);
+}
