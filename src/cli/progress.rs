@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use vrrpd_control::api::{ClusterStatus, Instance, Node};
+use vrrpd_control::api::{ClusterStatus, Instance, InstanceState, Node};
 use vrrpd_control::client::{self, Reply};
 use vrrpd_model::text::visible;
 use vrrpd_proto::takeover::fence::describe_wait;
@@ -75,7 +75,8 @@ fn poll_state(socket: &Path, names: &[String]) -> Arc<Mutex<String>> {
             let mut text = String::new();
             if let Ok(Reply { value: node, .. }) = client::status(&socket, &names) {
                 text = describe(&node);
-                if has_nodes && node.instances.iter().any(|instance| instance.state == "backup") {
+                if has_nodes && node.instances.iter().any(|instance| instance.state == InstanceState::Backup)
+                {
                     let cluster = client::nodes(&socket);
                     has_nodes = cluster.is_ok();
                     // It comes first, because the line is cut at the terminal's width.
@@ -114,7 +115,7 @@ fn describe_waiting_peer(cluster: &ClusterStatus, own: &Node) -> Option<String> 
 }
 
 fn describe_instance(instance: &Instance) -> String {
-    let mut notes = vec![format!("{} is {}", instance.name, instance.state.to_ascii_uppercase())];
+    let mut notes = vec![format!("{} is {}", instance.name, instance.state.as_str().to_ascii_uppercase())];
     if let Some(master) = &instance.master
         && !master.is_self
         && let Some(address) = master.address

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, SystemTime};
 
-use vrrpd_control::api::{Node, Problem, Verdict, VipStatus, VipVerdict};
+use vrrpd_control::api::{InstanceState, Node, Problem, Verdict, VipStatus, VipVerdict};
 use vrrpd_model::config::Model;
 use vrrpd_proto::doctor::{Availability, CauseAndRemedy, DaemonProblem, DaemonVerdict, DaemonView, Severity};
 use vrrpd_proto::health::{self, Code};
@@ -19,7 +19,7 @@ pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView>
     for settings in &model.instances {
         let Some(instance) = running.get(&(&settings.name, settings.vrid.get())) else { continue };
         let age = SystemTime::from(instance.since.0).elapsed().unwrap_or_default();
-        let is_master = instance.state == "master";
+        let is_master = instance.state == InstanceState::Master;
         let has_sent = is_master && age > SEND_FAILURE_DELAY + settings.advert_interval.duration();
         let can_send = (has_sent && status.health.is_some()).then_some(true);
         views.insert(settings.name.clone(), DaemonView { can_send, is_master, ..DaemonView::default() });

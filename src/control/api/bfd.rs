@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::bfd::{SessionStatus, State};
+use vrrpd_proto::bfd::SessionStatus;
 
 use super::common::{Timestamp, WallClock};
+use super::states::BfdState;
 
 /// The status of a `bfd_instance`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,8 +15,8 @@ pub struct BfdSession {
     pub name: String,
     /// The neighbor's address.
     pub neighbor: IpAddr,
-    /// The RFC 5880 state: `up`, `init`, `down` or `admin_down`.
-    pub state: String,
+    /// The state of the session.
+    pub state: BfdState,
     /// Whether the instances and real servers that track the session treat it as up.
     pub up: bool,
     /// When `up` last changed.
@@ -27,16 +28,10 @@ pub struct BfdSession {
 
 impl BfdSession {
     pub(crate) fn of(status: &SessionStatus, clock: WallClock) -> Self {
-        let state = match status.state {
-            State::AdminDown => "admin_down",
-            State::Down => "down",
-            State::Init => "init",
-            State::Up => "up",
-        };
         Self {
             name: status.name.clone(),
             neighbor: status.neighbor,
-            state: state.to_owned(),
+            state: status.state.into(),
             up: status.is_up,
             since: clock.at(status.since),
             detail: status.reason().unwrap_or_default().to_owned(),

@@ -8,17 +8,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::CommandInfo;
-use vrrpd_proto::vrrp::State;
 
-/// Returns the name of a VRRP state in JSON and in metric labels.
-pub(crate) fn state_name(state: State) -> &'static str {
-    match state {
-        State::Init => "init",
-        State::Backup => "backup",
-        State::Master => "master",
-        State::Fault => "fault",
-    }
-}
+use super::states::HistoryState;
 
 /// A wall-clock time, serialized as RFC 3339 in UTC with millisecond precision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,9 +70,9 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub real_server: Option<String>,
     /// The previous state, or `None` for the first recorded state change of an instance.
-    pub from: Option<String>,
-    /// The new state: `init`, `backup`, `master`, `fault` or `stop` for an instance, else `up`, `down` or `drained`.
-    pub to: String,
+    pub from: Option<HistoryState>,
+    /// The new state.
+    pub to: HistoryState,
     /// The reason code, such as `silence`.
     pub reason: String,
     /// Details on the cause of the state change, for the operator.

@@ -6,9 +6,11 @@ mod common;
 mod health;
 mod monitors;
 mod nodes;
+mod open_enum;
 mod reply;
 mod selector;
 mod services;
+mod states;
 mod status;
 mod verdict;
 mod vip;
@@ -17,8 +19,8 @@ mod wait;
 
 pub use bfd::BfdSession;
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
+pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
-pub(crate) use common::{WallClock, state_name};
 pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem};
 pub use monitors::{Check, Monitors, TrackFile, TrackProcess};
@@ -27,8 +29,12 @@ pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
 pub use selector::matches_server_name;
 pub(crate) use selector::{Selector, split_server_name};
+pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
-pub(crate) use services::{SERVICE_STATES, service_state_name};
+pub use states::{
+    BfdState, CheckOutcome, CheckState, HistoryState, InstanceState, RealServerState, ReportedServiceState,
+    VirtualServerState,
+};
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,
     NodeExplanation, PendingService, Reload, Weight,

@@ -5,6 +5,7 @@ use vrrpd_model::text::Secret;
 
 use super::bfd::BfdSession;
 use super::common::Timestamp;
+use super::states::CheckState;
 
 /// The tracked objects of a node, or those of the requested instances, each in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,8 +29,8 @@ pub struct Check {
     /// The probes that run instead of a script, such as `tcp 127.0.0.1:80`. Omitted for a script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<String>,
-    /// `passing`, `failing`, `pending` (no result yet), `disabled` or `unused` (no instance tracks it).
-    pub state: String,
+    /// Whether the check passes, or why it has no result.
+    pub state: CheckState,
     /// Whether the state affects the instances. Some scripts take effect only after their first success.
     pub in_effect: bool,
     /// When the check last changed between passing and failing.

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use super::common::Timestamp;
+use super::states::InstanceState;
 use super::verdict::Verdict;
 use super::vip::VipStatus;
 
@@ -65,8 +66,8 @@ pub struct NodeInstance {
     /// The name under which the top-level `instances` lists the virtual router. The node's own configuration may use
     /// another.
     pub name: String,
-    /// The VRRP state: `init`, `backup`, `master` or `fault`.
-    pub state: String,
+    /// The VRRP state.
+    pub state: InstanceState,
     /// The effective priority.
     pub priority: u8,
     /// Whether the instance is in maintenance.

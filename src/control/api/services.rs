@@ -7,6 +7,7 @@ use vrrpd_proto::engine::{CommandInfo, TakeoverStatus};
 use vrrpd_proto::takeover::services::{self, FailureCause, ServiceState, ServiceStatus};
 
 use super::common::{AdminStatus, Timestamp, WallClock};
+use super::states::ReportedServiceState;
 
 /// All states that a `vrrp_service` can be in.
 pub(crate) const SERVICE_STATES: [ServiceState; 8] = [
@@ -44,8 +45,8 @@ pub struct Takeover {
 pub struct Service {
     /// Name of the `vrrp_service` block.
     pub name: String,
-    /// `unknown`, `stopped`, `starting`, `running`, `stopping`, `failed`, `retrying` or `stop_failed`.
-    pub state: String,
+    /// The state of the service.
+    pub state: ReportedServiceState,
     /// Whether the service has failed and not run since. It remains true while the service is restarted for
     /// recovery.
     pub failed: bool,
@@ -118,7 +119,7 @@ impl Service {
     fn of(status: &ServiceStatus, unmanaged: Option<&CommandInfo>, clock: WallClock) -> Self {
         Self {
             name: status.name.clone(),
-            state: service_state_name(status.state).to_owned(),
+            state: status.state.into(),
             failed: status.is_failed || status.state == ServiceState::StopFailed,
             failure_count: status.failure_count,
             last_failure: status.last_failure.as_ref().map(|failure| Failure::of(failure, clock)),
@@ -128,7 +129,7 @@ impl Service {
     }
 
     pub(crate) fn is(&self, state: ServiceState) -> bool {
-        self.state == service_state_name(state)
+        self.state == state.into()
     }
 }
 
@@ -150,19 +151,5 @@ impl Failure {
                 .map(|reason| Secret::new(visible(reason.reveal()))),
             full_detail: detail.full(),
         }
-    }
-}
-
-/// Returns the name of a service state in JSON and in metric labels.
-pub(crate) fn service_state_name(state: ServiceState) -> &'static str {
-    match state {
-        ServiceState::Unknown => "unknown",
-        ServiceState::Stopped => "stopped",
-        ServiceState::Starting => "starting",
-        ServiceState::Running => "running",
-        ServiceState::Stopping => "stopping",
-        ServiceState::Failed => "failed",
-        ServiceState::Retrying => "retrying",
-        ServiceState::StopFailed => "stop_failed",
     }
 }

@@ -14,6 +14,7 @@ use super::health::{Health, Problem};
 use super::monitors::Monitors;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
+use super::states::InstanceState;
 use super::vip::VipStatus;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
@@ -104,8 +105,8 @@ pub struct Reload {
 pub struct Instance {
     /// Name of the `vrrp_instance` block.
     pub name: String,
-    /// The VRRP state: `init`, `backup`, `master` or `fault`.
-    pub state: String,
+    /// The VRRP state.
+    pub state: InstanceState,
     /// When the instance entered its state.
     pub since: Timestamp,
     /// The reason code for the last state change.

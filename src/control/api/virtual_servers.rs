@@ -5,14 +5,15 @@ use vrrpd_model::text::Secret;
 
 use super::common::{BfdProblem, Change, Timestamp};
 use super::health::Health;
+use super::states::{CheckOutcome, RealServerState, VirtualServerState};
 
 /// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VirtualServer {
     /// The name of the virtual server: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub name: String,
-    /// `up` if the virtual server has quorum and is in the IPVS table, else `down`.
-    pub state: String,
+    /// Whether the virtual server has quorum and is in the IPVS table.
+    pub state: VirtualServerState,
     /// Time of the last quorum change.
     pub since: Timestamp,
     /// The IPVS scheduler (`lb_algo`).
@@ -62,9 +63,8 @@ pub struct SorryServer {
 pub struct RealServer {
     /// IP address and port.
     pub address: String,
-    /// The state of the real server: `up`, `down`, `inhibited` (down, but in the IPVS table with weight 0),
-    /// `drained`, `unchecked` or `missing` (unexpectedly absent from the IPVS table).
-    pub state: String,
+    /// The state of the real server.
+    pub state: RealServerState,
     /// When the real server last started or stopped receiving traffic.
     pub since: Timestamp,
     /// The weight in the IPVS table, or `None` if the real server is not in the table.
@@ -83,7 +83,9 @@ pub struct RealServer {
 impl RealServer {
     /// Whether the real server receives no new connections.
     pub(crate) fn is_down(&self) -> bool {
-        matches!(&*self.state, "down" | "inhibited" | "drained" | "missing")
+        use RealServerState::{Down, Drained, Inhibited, Missing};
+
+        matches!(self.state, Down | Inhibited | Drained | Missing)
     }
 }
 
@@ -116,9 +118,8 @@ pub struct CheckResult {
     /// Whether the health check has yet to succeed for the first time. Until then its failures are ignored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
-    /// The health check result: `passed`, `failed`, `unknown` (a local error prevented the check) or
-    /// `waiting` (no result yet).
-    pub result: String,
+    /// The latest result of the health check.
+    pub result: CheckOutcome,
     /// When the health check produced its latest result.
     pub at: Option<Timestamp>,
     /// Why the health check failed.

@@ -1,10 +1,12 @@
 //! The conditions of `vrrpd wait` and `/v1/wait`.
 
+use super::states::InstanceState;
+
 /// A condition that `vrrpd wait` can wait for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WaitCondition {
-    /// The instance is in the VRRP state with this name.
-    State(&'static str),
+    /// The instance is in this VRRP state.
+    State(InstanceState),
     /// This node is MASTER, or receives adverts from a MASTER.
     Served,
     /// Some node is MASTER, and this node has no maintenance, switchover or notify script in progress.
@@ -19,7 +21,7 @@ impl WaitCondition {
         match Self::NAMES.into_iter().find(|candidate| *candidate == name)? {
             "served" => Some(Self::Served),
             "settled" => Some(Self::Settled),
-            state => Some(Self::State(state)),
+            state => Some(Self::State(state.to_owned().into())),
         }
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
 use crate::api::{
-    self, ClusterStatus, ControlCommand, Explanation, Health, Monitors, Node, NodeExplanation, Problem,
-    Report,
+    self, CheckState, ClusterStatus, ControlCommand, Explanation, Health, Monitors, Node, NodeExplanation,
+    Problem, Report,
 };
 use crate::server::percent_encode;
 
@@ -48,7 +48,9 @@ fn merge(node: &mut Node, other: Node) {
 }
 
 fn merge_monitors(monitors: &mut Monitors, other: Monitors) {
-    add_missing(&mut monitors.checks, other.checks, |check| (check.name.clone(), check.state == "disabled"));
+    add_missing(&mut monitors.checks, other.checks, |check| {
+        (check.name.clone(), check.state == CheckState::Disabled)
+    });
     add_missing(&mut monitors.track_files, other.track_files, |file| file.name.clone());
     add_missing(&mut monitors.track_processes, other.track_processes, |process| process.name.clone());
     add_missing(&mut monitors.bfd_sessions, other.bfd_sessions, |session| session.name.clone());

@@ -8,7 +8,7 @@ use vrrpd_proto::health::{Code, ObjectKind};
 use super::relations::{EFFECTS, covers, explains, explains_verdict};
 use super::root_cause::RootCause;
 use super::vip_lines::{VipLine, summarize};
-use crate::api::{ClusterFinding, Instance, Problem, Verdict, VipStatus, VipVerdict};
+use crate::api::{ClusterFinding, Instance, InstanceState, Problem, Verdict, VipStatus, VipVerdict};
 
 /// The parts of the replies that a view has.
 #[derive(Clone, Copy, Debug, Default)]
@@ -104,7 +104,7 @@ impl<'a> Builder<'a> {
     fn add_verdicts(&mut self, vips: &'a [VipStatus], instances: &[Instance]) -> Vec<VipLine<'a>> {
         let mut masters = HashSet::new();
         for instance in instances {
-            if instance.state == "master" {
+            if instance.state == InstanceState::Master {
                 masters.insert(&instance.name);
             }
         }

@@ -6,7 +6,7 @@ use vrrpd_proto::takeover::services::ServiceState;
 
 use super::exposition::Exposition;
 use super::series::InstanceView;
-use crate::api::{SERVICE_STATES, Service, Takeover, service_state_name};
+use crate::api::{ReportedServiceState, SERVICE_STATES, Service, Takeover};
 use crate::privacy::Audience;
 use crate::state::StateCache;
 
@@ -63,7 +63,8 @@ fn write_service_states(out: &mut Exposition, services: &[LabelledService<'_>]) 
     for LabelledService { labels, service } in services {
         let [takeover, name] = *labels;
         for state in SERVICE_STATES {
-            let labels = [takeover, name, ("state", service_state_name(state))];
+            let reported = ReportedServiceState::from(state);
+            let labels = [takeover, name, ("state", reported.as_str())];
             family.sample(&labels, u8::from(service.is(state)));
         }
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::exposition::Exposition;
 use super::series::MAX_SERIES;
-use crate::api::{RealServer, VirtualServer};
+use crate::api::{RealServer, RealServerState, VirtualServer, VirtualServerState};
 
 /// Writes the metrics of all virtual servers. Returns the number of real servers omitted because of the
 /// series limit.
@@ -28,7 +28,7 @@ fn write_virtual_servers(out: &mut Exposition, servers: &[VirtualServer]) {
     let help = "Whether the virtual server has quorum and is in the IPVS table.";
     let mut family = out.gauge("vrrpd_virtual_server_up", help);
     for server in servers {
-        family.sample(&[("virtual_server", &server.name)], u8::from(server.state == "up"));
+        family.sample(&[("virtual_server", &server.name)], u8::from(server.state == VirtualServerState::Up));
     }
 
     let help = "Total weight of the real servers that are up.";
@@ -81,8 +81,8 @@ fn write_real_servers(out: &mut Exposition, members: &[Member<'_>]) {
     let help = "Whether the real server passes its health checks and is not drained.";
     let mut family = out.gauge("vrrpd_real_server_up", help);
     for member in members {
-        if member.real.state != "unchecked" {
-            family.sample(&member.labels(), u8::from(member.real.state == "up"));
+        if member.real.state != RealServerState::Unchecked {
+            family.sample(&member.labels(), u8::from(member.real.state == RealServerState::Up));
         }
     }
 
@@ -103,7 +103,7 @@ mod tests {
         let since = Timestamp(chrono::DateTime::default());
         let real = |address: &str, state: &str, weight| RealServer {
             address: address.to_owned(),
-            state: state.to_owned(),
+            state: state.to_owned().into(),
             since,
             weight,
             configured_weight: 2,
@@ -113,7 +113,7 @@ mod tests {
         };
         let server = VirtualServer {
             name: "10.0.0.100:80/tcp".to_owned(),
-            state: "down".to_owned(),
+            state: VirtualServerState::Down,
             since,
             scheduler: "rr".to_owned(),
             forwarding: "nat".to_owned(),

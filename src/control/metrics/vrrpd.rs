@@ -7,7 +7,7 @@ use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
 
 use super::exposition::{Exposition, Family, LabelSet};
 use super::series::{InstanceView, Labelled, Vip};
-use crate::api::{Timestamp, state_name};
+use crate::api::{InstanceState, Timestamp};
 use crate::state::{AdvertDelays, STATES, StateCache, family_name};
 
 pub(super) const UP_HELP: &str =
@@ -101,7 +101,8 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
     for (described, status) in instances {
         for state in STATES {
             let is_set = u8::from(state == status.state);
-            family.sample(&[("name", &described.name), ("state", state_name(state))], is_set);
+            family
+                .sample(&[("name", &described.name), ("state", InstanceState::from(state).as_str())], is_set);
         }
     }
 
@@ -250,7 +251,10 @@ fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     for (described, status) in instances {
         let Some(group) = described.group.as_deref().filter(|group| seen.insert(*group)) else { continue };
         for one in STATES {
-            family.sample(&[("group", group), ("state", state_name(one))], u8::from(one == status.state));
+            family.sample(
+                &[("group", group), ("state", InstanceState::from(one).as_str())],
+                u8::from(one == status.state),
+            );
         }
     }
 }

@@ -2,6 +2,7 @@
 //! default, and states are strings.
 
 use std::collections::HashSet;
+use std::iter::once;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -11,14 +12,12 @@ use vrrpd_proto::health::Failure;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
 
-use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
+use crate::api::{CheckState, InstanceState, ReportedServiceState, SCHEMA, Timestamp};
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;
 /// Limit on the failures of one instance. Comparing them with those of another takes quadratic time.
 const MAX_FAILURES: usize = 64;
-/// The values of [`Check::state`](crate::api::Check::state).
-const CHECK_STATES: [&str; 5] = ["passing", "failing", "pending", "disabled", "unused"];
 
 /// What a node tells the other nodes about itself. It has no password, password digest or command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,8 +43,8 @@ pub struct NodeReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceReport {
     pub name: String,
-    /// The VRRP state: `init`, `backup`, `master` or `fault`.
-    pub state: String,
+    /// The VRRP state.
+    pub state: InstanceState,
     /// When the instance entered its state, by the reporting node's clock.
     pub since: Timestamp,
     /// The effective priority.
@@ -101,14 +100,14 @@ pub struct InstanceReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckReport {
     pub name: String,
-    pub state: String,
+    pub state: CheckState,
 }
 
 /// The state of a `vrrp_service`, as in [`Service`](crate::api::Service).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceReport {
     pub name: String,
-    pub state: String,
+    pub state: ReportedServiceState,
 }
 
 impl NodeReport {
@@ -140,7 +139,7 @@ impl NodeReport {
         if let Some(repeated) = self.instances.iter().find(|instance| !names.insert(&instance.name)) {
             return Some(format!("a second instance {}", repeated.name));
         }
-        let check = self.checks.iter().find(|check| !CHECK_STATES.contains(&check.state.as_str()))?;
+        let check = self.checks.iter().find(|check| !check.state.is_known())?;
         Some(format!("state \"{}\" of check {}", check.state, check.name))
     }
 
@@ -153,7 +152,8 @@ impl NodeReport {
 
         let own = [&mut self.node, &mut self.version, &mut self.daemon_id].into_iter();
         let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
-        let checks = self.checks.iter_mut().flat_map(|check| [&mut check.name, &mut check.state]);
+        let checks =
+            self.checks.iter_mut().flat_map(|check| once(&mut check.name).chain(check.state.text_mut()));
         for text in own.chain(instances).chain(checks).chain(self.settings.texts_mut()) {
             *text = escape(text);
         }
@@ -168,7 +168,7 @@ pub(crate) fn escape(text: &str) -> String {
 
 impl InstanceReport {
     fn invalid_value(&self) -> Option<String> {
-        if self.known_state().is_none() {
+        if !self.state.is_known() {
             return Some(format!("state \"{}\"", self.state));
         }
         if self.priority == 0 {
@@ -181,7 +181,7 @@ impl InstanceReport {
         if !self.role_checks.iter().all(is_check) {
             return Some("an unknown kind of role check".to_owned());
         }
-        let service = self.services.iter().find(|service| !service.has_known_state())?;
+        let service = self.services.iter().find(|service| !service.state.is_known())?;
         Some(format!("state \"{}\" of service {}", service.state, service.name))
     }
 
@@ -213,7 +213,7 @@ impl InstanceReport {
     }
 
     pub fn is(&self, state: State) -> bool {
-        self.state == state_name(state)
+        self.state == state.into()
     }
 
     /// Whether the instance is a backup that has received no advert, but cannot yet conclude that there is no master.
@@ -227,9 +227,12 @@ impl InstanceReport {
     }
 
     fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let services = self.services.iter_mut().flat_map(|service| [&mut service.name, &mut service.state]);
-        [&mut self.name, &mut self.state]
-            .into_iter()
+        let services = self
+            .services
+            .iter_mut()
+            .flat_map(|service| once(&mut service.name).chain(service.state.text_mut()));
+        once(&mut self.name)
+            .chain(self.state.text_mut())
             .chain(self.failing.iter_mut().chain(&mut self.role_checks).filter_map(Failure::text_mut))
             .chain(&mut self.waits_for)
             .chain(&mut self.second_holder)
@@ -239,20 +242,12 @@ impl InstanceReport {
 
 impl CheckReport {
     pub(super) fn is_pending(&self) -> bool {
-        self.state == "pending"
+        self.state == CheckState::Pending
     }
 }
 
 impl ServiceReport {
-    fn has_known_state(&self) -> bool {
-        use ServiceState::*;
-
-        [Unknown, Stopped, Starting, Running, Stopping, Failed, Retrying, StopFailed]
-            .into_iter()
-            .any(|state| self.is(state))
-    }
-
     pub fn is(&self, state: ServiceState) -> bool {
-        self.state == service_state_name(state)
+        self.state == state.into()
     }
 }

@@ -40,7 +40,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
     };
     let instances = settings.instances.iter().map(|one| InstanceReport {
         name: one.name.clone(),
-        state: words[0].to_owned(),
+        state: words[0].to_owned().into(),
         since: time(0),
         priority: 200 - u8::try_from(number).unwrap(),
         holds_vip: words[0] == "master",
@@ -260,7 +260,7 @@ fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
     let mut other = NodeReport::parse(&json).unwrap();
     other.settings.instances.reverse();
     for instance in &mut other.instances {
-        instance.state = "backup".to_owned();
+        instance.state = crate::api::InstanceState::Backup;
     }
     let views = views([Some(own), Some(other)]);
     let Assessment { vips, findings, .. } = Assessment::of(&views);
@@ -444,7 +444,9 @@ fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
     ] {
         let mut master = report(2, &block(WEB, ""), "master");
         master.instances[0].holds_vip = holds_vip;
-        master.instances[0].services.push(ServiceReport { name: "db".to_owned(), state: state.to_owned() });
+        master.instances[0]
+            .services
+            .push(ServiceReport { name: "db".to_owned(), state: state.to_owned().into() });
         let found = progress(&views([Some(report(1, &block(WEB, ""), "backup")), Some(master), None]));
         assert!(found.contains(expected), "{found}");
     }
@@ -931,12 +933,16 @@ fn the_status_of_an_instance_names_the_obstacles_of_its_sync_group() {
 #[test]
 fn an_unknown_or_contradictory_entry_makes_the_health_of_a_node_unknown() {
     let edits: [fn(&mut NodeReport); 8] = [
-        |report| report.instances[0].state = "later".to_owned(),
+        |report| report.instances[0].state = "later".to_owned().into(),
         |report| report.instances[0].priority = 0,
         |report| report.instances[0].holds_vip = true,
         |report| report.instances[0].failing.push(Failure::Other("the fan".to_owned())),
-        |report| report.instances[0].services.push(ServiceReport { name: "a".into(), state: "later".into() }),
-        |report| report.checks.push(CheckReport { name: "a".into(), state: "later".into() }),
+        |report| {
+            report.instances[0]
+                .services
+                .push(ServiceReport { name: "a".into(), state: "later".to_owned().into() })
+        },
+        |report| report.checks.push(CheckReport { name: "a".into(), state: "later".to_owned().into() }),
         |report| report.instances.push(report.instances[0].clone()),
         |report| report.schema = 2,
     ];

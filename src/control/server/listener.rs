@@ -21,7 +21,7 @@ use super::limits::{ConnectionGuard, Peer};
 use super::poll::Needs;
 use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
-use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
+use crate::api::{self, ErrorBody, HealthEvent, InstanceState, Node, WaitCondition};
 use crate::privacy::{Client, Reveal};
 use crate::{metrics, web};
 
@@ -322,7 +322,7 @@ async fn wait(
             Ok(node) => node,
             Err(error) => return http::json(404, &error),
         };
-        let satisfied = is_met(&node, condition, &service.cache().role_faults());
+        let satisfied = is_met(&node, &condition, &service.cache().role_faults());
         let now = Instant::now();
         if satisfied || now >= until {
             return http::json(if satisfied { 200 } else { 408 }, &view(service, client, node));
@@ -332,15 +332,16 @@ async fn wait(
     }
 }
 
-fn is_met(node: &Node, condition: WaitCondition, role_faults: &HashSet<&str>) -> bool {
+fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -> bool {
     // A hold that has no effect is no problem, and never ends.
     let mut problems = node.health.iter().flat_map(|health| &health.problems);
     let is_held = problems.any(|problem| problem.code == Code::SwitchoverHold.as_str());
     node.instances.iter().all(|instance| match condition {
-        WaitCondition::State(state) => instance.state == state,
+        WaitCondition::State(state) => instance.state == *state,
         WaitCondition::Served => instance.master.is_some(),
         WaitCondition::Settled => {
-            let is_faulty = instance.state == "fault" && !role_faults.contains(instance.name.as_str());
+            let is_faulty =
+                instance.state == InstanceState::Fault && !role_faults.contains(instance.name.as_str());
             let is_ordinary = !is_held && instance.maintenance.is_none() && !is_faulty;
             instance.master.is_some() && is_ordinary && !instance.has_notify_scripts
         }
@@ -366,7 +367,7 @@ mod tests {
             cache.set_problems(problems);
             let node = cache.node(Some("web")).unwrap();
             ["served", "settled"]
-                .map(|name| is_met(&node, WaitCondition::from_name(name).unwrap(), &cache.role_faults()))
+                .map(|name| is_met(&node, &WaitCondition::from_name(name).unwrap(), &cache.role_faults()))
         };
         let (peer, priority) = ([192, 0, 2, 2].into(), Priority::DEFAULT);
         let backup = || InstanceStatus { master: Some((peer, priority)), ..instance_status(State::Backup) };

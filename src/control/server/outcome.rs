@@ -13,7 +13,7 @@ use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::{Adverts, State};
 
-use crate::api::{Outcome, RefusalReason, Timestamp, service_state_name};
+use crate::api::{Outcome, RefusalReason, ReportedServiceState, Timestamp};
 use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
 
 /// The state of this node after a command that was undone incompletely.
@@ -426,8 +426,10 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             did_you_mean: similar.clone(),
         },
         ServiceOutcome::CleanedUp { state, also_failed } => {
-            let mut text =
-                format!("Cleared the failures of service {service}; it is {}", service_state_name(*state));
+            let mut text = format!(
+                "Cleared the failures of service {service}; it is {}",
+                ReportedServiceState::from(*state)
+            );
             if let Some(other) = also_failed {
                 text += &format!("\nThe priority stays low until `vrrpd service {other} cleanup` is run too");
             }

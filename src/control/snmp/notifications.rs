@@ -13,7 +13,6 @@ use super::resolve::{address, master_reason};
 use super::server_traps::{self, state_change_trap};
 use super::trap::{Notification, router_id};
 use super::value::{VRRP_V2, VRRP_V3, Value, keepalived_oid};
-use crate::api::state_name;
 use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_number};
 
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
@@ -117,7 +116,7 @@ pub(crate) fn group_changed(cache: &StateCache, transition: &InstanceTransition)
     // soonest.
     let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
     let has_changed =
-        |name: &str| cache.last_change(name).is_some_and(|last| last.to == state_name(transition.state));
+        |name: &str| cache.last_change(name).is_some_and(|last| last.to == transition.state.into());
     members.all(|instance| has_changed(&instance.name)).then(|| group.clone())
 }
 

@@ -22,7 +22,8 @@ use super::servers::ServerCache;
 use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    BfdProblem, BfdSession, Change, Instance, Selector, Takeover, Timestamp, WallClock, state_name,
+    BfdProblem, BfdSession, Change, HistoryState, Instance, InstanceState, Selector, Takeover, Timestamp,
+    WallClock,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -57,7 +58,7 @@ pub struct StateCache {
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
     /// Number of state changes, keyed by instance name, new state and reason.
-    transitions: BTreeMap<(Arc<str>, &'static str, &'static str), u64>,
+    transitions: BTreeMap<(Arc<str>, InstanceState, &'static str), u64>,
     clock: WallClock,
 }
 
@@ -235,7 +236,7 @@ impl StateCache {
             return None;
         };
         let name = instance.name.clone();
-        let to = state_name(transition.state).to_owned();
+        let to = HistoryState::from(transition.state);
         let from = self.last_change(&name).map(|last| last.to.clone());
         if from.as_ref() == Some(&to) {
             // A restarted VRRP process reports the state in which it resumes.
@@ -255,7 +256,7 @@ impl StateCache {
     /// history is not updated.
     pub fn count_changes(&mut self, transition: &InstanceTransition, times: u64) {
         let Some((_, instance)) = self.instance_of(transition) else { return };
-        let key = (instance.name.as_str().into(), state_name(transition.state), transition.reason.code());
+        let key = (instance.name.as_str().into(), transition.state.into(), transition.reason.code());
         *self.transitions.entry(key).or_default() += times;
     }
 
@@ -284,7 +285,7 @@ impl StateCache {
 
         Some(Instance {
             name: described.name.clone(),
-            state: state_name(status.state).to_owned(),
+            state: status.state.into(),
             since,
             reason: reason.to_owned(),
             interface: described.interface.clone(),
@@ -316,8 +317,7 @@ impl StateCache {
     /// Returns when and why an instance entered its VRRP state. After a restart, the VRRP process reports
     /// only its own start time, so the recorded history is used instead.
     pub(crate) fn entered(&self, name: &str, status: &InstanceStatus) -> (Timestamp, &str) {
-        let is_resumed =
-            |last: &&Change| status.reason == Reason::Start && last.to == state_name(status.state);
+        let is_resumed = |last: &&Change| status.reason == Reason::Start && last.to == status.state.into();
         let before = self.last_change(name).filter(is_resumed);
         before.map_or((self.clock.at(status.since), status.reason.code()), |last| (last.at, &last.reason))
     }
@@ -367,7 +367,10 @@ impl StateCache {
     pub(crate) fn participating_since(&self, index: usize) -> Option<Timestamp> {
         let name = &self.description.instances.get(index)?.name;
         let changes = self.changes.get(name.as_str())?.iter().rev();
-        changes.take_while(|change| matches!(&*change.to, "backup" | "master")).last().map(|change| change.at)
+        changes
+            .take_while(|change| matches!(change.to, HistoryState::Backup | HistoryState::Master))
+            .last()
+            .map(|change| change.at)
     }
 
     /// Returns the OID subtrees to register with the SNMP master agent.
@@ -387,7 +390,7 @@ impl StateCache {
     /// Returns an instance's VRRP state from its last recorded state change, or else from the last status
     /// poll, which may be older.
     fn reported_state(&self, name: &str) -> Option<State> {
-        let parse = |change: &Change| STATES.into_iter().find(|state| state_name(*state) == change.to);
+        let parse = |change: &Change| STATES.into_iter().find(|state| change.to == (*state).into());
         self.last_change(name).and_then(parse).or_else(|| Some(self.statuses.get(name)?.0.state))
     }
 
@@ -418,8 +421,8 @@ impl StateCache {
     }
 
     /// Iterates over the state change counters as (instance name, new state, reason, count).
-    pub(crate) fn transitions(&self) -> impl Iterator<Item = (&str, &'static str, &'static str, u64)> {
-        self.transitions.iter().map(|((name, to, reason), count)| (&**name, *to, *reason, *count))
+    pub(crate) fn transitions(&self) -> impl Iterator<Item = (&str, &str, &'static str, u64)> {
+        self.transitions.iter().map(|((name, to, reason), count)| (&**name, to.as_str(), *reason, *count))
     }
 
     pub(crate) fn clock(&self) -> WallClock {

@@ -63,7 +63,10 @@ fn a_new_vrid_keeps_the_history_but_not_the_state_or_the_counters() {
     cache.record_change(&transition("web", 1, State::Master, Reason::Start));
     cache.set_description(cache_for(&TWO.replace("id 51", "id 61")).description);
 
-    assert_eq!(cache.earlier_changes_of("web").map(|change| change.to).collect::<Vec<_>>(), ["master"]);
+    assert_eq!(
+        cache.earlier_changes_of("web").map(|change| change.to.to_string()).collect::<Vec<_>>(),
+        ["master"]
+    );
     assert_eq!(cache.state("web"), State::Init);
     assert_eq!(cache.transitions().count(), 0);
 }

@@ -8,7 +8,7 @@ use vrrpd_proto::vrrp::Reason;
 
 use super::history::MAX_CHANGES;
 use super::updates::InstanceTransition;
-use crate::api::{Change, Timestamp};
+use crate::api::{Change, HistoryState, Timestamp};
 
 /// The state changes of each instance in earlier runs.
 #[derive(Debug, Default)]
@@ -58,7 +58,7 @@ impl EarlierRuns {
             let mut change = transition.to_change(name, at);
             change.from = state.take().filter(|_| transition.reason != Reason::Start);
             if transition.reason == Reason::Stop {
-                change.to = transition.reason.code().to_owned();
+                change.to = HistoryState::Stop;
             } else {
                 state = Some(change.to.clone());
             }

@@ -8,7 +8,7 @@ use vrrpd_proto::track::RunResult;
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::updates::TrackScriptStatus;
-use crate::api::{Check, Monitors, TrackFile, TrackProcess, VirtualServer, WallClock};
+use crate::api::{Check, CheckState, Monitors, TrackFile, TrackProcess, VirtualServer, WallClock};
 
 /// Returns all tracked objects of the node.
 pub(super) fn all(cache: &StateCache) -> Monitors {
@@ -87,25 +87,25 @@ fn select(cache: &StateCache, is_wanted: impl Fn(&TrackScriptStatus) -> bool) ->
 
 fn check(script: &TrackScriptStatus, clock: WallClock) -> Check {
     let state = match script.passes {
-        Some(false) if !script.is_effective => "failing",
-        _ if script.disabled.is_some() => "disabled",
-        Some(true) => "passing",
-        Some(false) => "failing",
-        None if script.instances.is_empty() => "unused",
-        None => "pending",
+        Some(false) if !script.is_effective => CheckState::Failing,
+        _ if script.disabled.is_some() => CheckState::Disabled,
+        Some(true) => CheckState::Passing,
+        Some(false) => CheckState::Failing,
+        None if script.instances.is_empty() => CheckState::Unused,
+        None => CheckState::Pending,
     };
     // The last run of a failing check may be a success that counts toward `rise`.
-    let failure = script.last_failure.as_ref().filter(|_| state == "failing");
+    let failure = script.last_failure.as_ref().filter(|_| state == CheckState::Failing);
     let run = failure.or(script.last_result.as_ref());
     let (detail, output) = match &script.disabled {
-        Some(reason) if state == "disabled" => (reason.clone(), None),
+        Some(reason) if state == CheckState::Disabled => (reason.clone(), None),
         _ => run.map(RunResult::parts).unwrap_or_default(),
     };
 
     Check {
         name: script.name.clone(),
         probes: script.probes.iter().map(ToString::to_string).collect(),
-        state: state.to_owned(),
+        state,
         in_effect: script.is_effective && script.disabled.is_none(),
         since: script.since.map(|since| clock.at(since)),
         at: run.map(|run| clock.at(run.at)),

@@ -17,7 +17,7 @@ use super::description::InstanceDescription;
 use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
-use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
+use crate::api::{SCHEMA, Timestamp};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
@@ -133,7 +133,7 @@ pub(crate) fn node_report<'a>(
         let services: Vec<_> = services(status).collect();
         reports.push(InstanceReport {
             name: name.to_owned(),
-            state: state_name(status.state).to_owned(),
+            state: status.state.into(),
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
             holds_vip: is_master && !status.lacks_vip && !failures.lacks_vips.contains(name),
@@ -232,10 +232,11 @@ fn waits_for(status: &InstanceStatus) -> Option<String> {
 }
 
 fn services(status: &InstanceStatus) -> impl Iterator<Item = ServiceReport> {
-    status.takeover.iter().flat_map(|takeover| &takeover.services).map(|(service, _)| ServiceReport {
-        name: service.name.clone(),
-        state: service_state_name(service.state).to_owned(),
-    })
+    status
+        .takeover
+        .iter()
+        .flat_map(|takeover| &takeover.services)
+        .map(|(service, _)| ServiceReport { name: service.name.clone(), state: service.state.into() })
 }
 
 #[cfg(test)]

@@ -11,8 +11,8 @@ use vrrpd_proto::balancer::{
 use super::history::MAX_CHANGES;
 use super::server_history::{ServerHistory, ServerRecord};
 use crate::api::{
-    Change, CheckResult, Quorum, RealServer, Selector, ServerOverride, SorryServer, Timestamp, VirtualServer,
-    WallClock,
+    Change, CheckOutcome, CheckResult, Quorum, RealServer, RealServerState, Selector, ServerOverride,
+    SorryServer, Timestamp, VirtualServer, VirtualServerState, WallClock,
 };
 
 /// The cached status of all virtual servers. The checker process reports it in pages, which take effect only
@@ -149,8 +149,8 @@ pub(crate) fn server_change(transition: &ServerTransition, clock: WallClock) -> 
         at: clock.at(transition.at),
         name: transition.server.clone(),
         real_server: transition.real.clone(),
-        from: Some(transition.from.as_str().to_owned()),
-        to: transition.to.as_str().to_owned(),
+        from: Some(transition.from.into()),
+        to: transition.to.into(),
         reason: transition.cause.as_str().to_owned(),
         detail: transition.detail.to_string(),
         cause: None,
@@ -174,7 +174,11 @@ impl CachedServer {
         let sorry = self.status.sorry.clone();
         VirtualServer {
             name: self.status.name.clone(),
-            state: if has_quorum && !self.status.is_missing { "up" } else { "down" }.to_owned(),
+            state: if has_quorum && !self.status.is_missing {
+                VirtualServerState::Up
+            } else {
+                VirtualServerState::Down
+            },
             since: clock.at(self.status.since),
             scheduler: self.status.scheduler.clone(),
             forwarding: forwarding_name(self.status.forwarding),
@@ -190,12 +194,12 @@ impl CachedServer {
 fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
     let has_failed = real.checks.iter().any(|check| !check.is_up && check.last.is_some());
     let state = match (real.state, has_failed) {
-        (ServerState::Up | ServerState::Drained, _) if real.is_missing => "missing",
-        (ServerState::Drained, _) => "drained",
-        (ServerState::Up, _) if real.is_checked => "up",
-        (ServerState::Down, true) if real.inhibits && !real.is_missing => "inhibited",
-        (ServerState::Down, true) => "down",
-        (ServerState::Up | ServerState::Down, _) => "unchecked",
+        (ServerState::Up | ServerState::Drained, _) if real.is_missing => RealServerState::Missing,
+        (ServerState::Drained, _) => RealServerState::Drained,
+        (ServerState::Up, _) if real.is_checked => RealServerState::Up,
+        (ServerState::Down, true) if real.inhibits && !real.is_missing => RealServerState::Inhibited,
+        (ServerState::Down, true) => RealServerState::Down,
+        (ServerState::Up | ServerState::Down, _) => RealServerState::Unchecked,
     };
     let order = real.active_override.as_ref().map(|order| ServerOverride {
         action: order.task.to_string(),
@@ -206,7 +210,7 @@ fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
     });
     RealServer {
         address: real.name.clone(),
-        state: state.to_owned(),
+        state,
         since: clock.at(real.since),
         weight: real.weight,
         configured_weight: real.configured,
@@ -219,17 +223,17 @@ fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
 fn check_to_api(check: &CheckStatus, clock: WallClock) -> CheckResult {
     let last = check.last.as_ref();
     let result = match last.map(|last| last.passed) {
-        None => "waiting",
-        Some(None) => "unknown",
-        Some(Some(true)) => "passed",
-        Some(Some(false)) => "failed",
+        None => CheckOutcome::Waiting,
+        Some(None) => CheckOutcome::Unknown,
+        Some(Some(true)) => CheckOutcome::Passed,
+        Some(Some(false)) => CheckOutcome::Failed,
     };
     CheckResult {
         check: check.keyword.clone(),
         target: check.target.clone(),
         up: check.is_up,
         unproven: check.is_unproven,
-        result: result.to_owned(),
+        result,
         at: last.and_then(|last| last.at).map(|at| clock.at(at)),
         detail: last.map_or_else(String::new, |last| last.reason.to_string()),
         full_detail: last.and_then(|last| last.reason.full()),

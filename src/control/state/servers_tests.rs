@@ -219,7 +219,7 @@ fn entries_missing_from_the_ipvs_table_are_warnings() {
     let without_service = node(&servers(vec![StatusItem::Server(rejected)]), None);
     let (line, status) = text::check(&without_service, &[]);
     assert!(status == 1 && line.contains("ipvs_rejected fwmark:3: no scheduler"), "{line}");
-    assert_eq!(without_service.virtual_servers[0].state, "down");
+    assert_eq!(without_service.virtual_servers[0].state.as_str(), "down");
 
     let missing = RealStatus { is_missing: true, weight: None, ..passing };
     let without_real = node(&servers(vec![StatusItem::Server(up), StatusItem::Real(missing)]), None);

@@ -11,7 +11,7 @@ use vrrpd_proto::track::RunResult;
 use vrrpd_proto::vrrp::{Reason, State};
 
 use super::identity::Identity;
-use crate::api::{Change, Timestamp, state_name};
+use crate::api::{Change, Timestamp};
 
 /// An instance's name, status and priority adjustments, as reported by the VRRP process.
 pub(crate) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
@@ -49,7 +49,7 @@ impl InstanceTransition {
             name: name.to_owned(),
             real_server: None,
             from: None,
-            to: state_name(self.state).to_owned(),
+            to: self.state.into(),
             reason: self.reason.code().to_owned(),
             detail: self.reason.to_string(),
             cause: self.cause.as_deref().map(str::to_owned),

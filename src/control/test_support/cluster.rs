@@ -17,7 +17,7 @@ pub(crate) fn now() -> DateTime<Utc> {
 fn instance(name: &str, state: &str, priority: u8) -> NodeInstance {
     NodeInstance {
         name: name.to_owned(),
-        state: state.to_owned(),
+        state: state.to_owned().into(),
         priority,
         maintenance: false,
         waits_for: None,

@@ -5,7 +5,7 @@ use vrrpd_model::text::visible;
 use super::format::cause;
 use super::style::{Style, Tone};
 use super::table::{Cell, align};
-use crate::api::Change;
+use crate::api::{Change, HistoryState};
 
 /// Formats `changes` in indented columns below a heading. Returns an empty string if there are none.
 pub(super) fn table(changes: &[Change], style: Style) -> String {
@@ -47,6 +47,7 @@ fn transition(change: &Change, style: Style) -> String {
     }
 }
 
-fn state(state: &str, style: Style) -> String {
+fn state(state: &HistoryState, style: Style) -> String {
+    let state = state.as_str();
     style.paint(Tone::of_state(state), &visible(&state.to_ascii_uppercase())).into_owned()
 }

@@ -4,7 +4,7 @@ use vrrpd_model::text::visible;
 
 use super::format::count;
 use super::legacy;
-use crate::api::{Health, Node, Problem, Verdict, VipStatus};
+use crate::api::{Health, InstanceState, Node, Problem, Verdict, VipStatus};
 
 /// Limit on the problems that the line names.
 const MAX_PROBLEMS: usize = 30;
@@ -25,7 +25,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     parts.extend(problems(&health, &node.vips));
 
     let (mut summary, mut performance_data) = (Vec::new(), String::new());
-    for state in ["master", "backup", "fault"] {
+    for state in [InstanceState::Master, InstanceState::Backup, InstanceState::Fault] {
         let number = node.instances.iter().filter(|instance| instance.state == state).count();
         summary.extend((number > 0).then(|| format!("{number} {state}")));
         performance_data += &format!(" {state}={number}");
@@ -48,7 +48,7 @@ pub fn plugin_text(text: &str) -> String {
 fn unmet_expectations(node: &Node, expected: &[(String, String)]) -> Vec<String> {
     let unmet = |(name, state): &(String, String)| match node.instances.iter().find(|one| one.name == *name) {
         Some(instance) => {
-            (instance.state != *state).then(|| format!("{name} is {}, not {state}", instance.state))
+            (instance.state.as_str() != state).then(|| format!("{name} is {}, not {state}", instance.state))
         }
         None if node.error.is_some() => Some(format!("the state of {name} is unknown")),
         // An `--expect` for a renamed or removed instance must not pass silently.

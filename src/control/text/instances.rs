@@ -9,7 +9,7 @@ use super::state_tones::StateTones;
 use super::style::{Style, Tone};
 use super::table::{Cell, align};
 use super::{admin, services};
-use crate::api::{Instance, Node};
+use crate::api::{Instance, InstanceState, Node};
 
 pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     if node.instances.is_empty() {
@@ -22,7 +22,10 @@ pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     for instance in &node.instances {
         let mut row = vec![
             Cell::new(instance.name.clone(), Tone::Plain),
-            Cell::new(instance.state.to_ascii_uppercase(), state_tones.tone(&instance.name, &instance.state)),
+            Cell::new(
+                instance.state.as_str().to_ascii_uppercase(),
+                state_tones.tone(&instance.name, &instance.state),
+            ),
         ];
         row.extend(details(instance, now).map(|text| Cell::new(text, Tone::Plain)));
         rows.push(row);
@@ -89,7 +92,7 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
 
 /// Describes an instance that needs the etcd lease and does not have it.
 pub(super) fn lease_state(instance: &Instance) -> &'static str {
-    if instance.state == "master" {
+    if instance.state == InstanceState::Master {
         "holding the VIP without the etcd lease"
     } else {
         "waiting for the etcd lease"

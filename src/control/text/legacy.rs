@@ -8,7 +8,10 @@ use std::borrow::Cow;
 use chrono::Utc;
 use vrrpd_proto::health::{Code, ObjectKind, Severity};
 
-use crate::api::{Health, Instance, Node, Problem, Timestamp, VirtualServer};
+use crate::api::{
+    Health, Instance, InstanceState, Node, Problem, RealServerState, ReportedServiceState, Timestamp,
+    VirtualServer,
+};
 
 /// Returns the health that the daemon reported, or else derives it.
 pub(super) fn health(node: &Node) -> Cow<'_, Health> {
@@ -43,7 +46,7 @@ pub(super) fn instance_problems(instance: &Instance) -> Vec<Problem> {
         let severity = if is_critical { Severity::Critical } else { Severity::Warning };
         problems.push(Problem { severity, affects: vec![name.clone()], ..problem });
     };
-    if instance.state == "fault" {
+    if instance.state == InstanceState::Fault {
         add(Code::InstanceFault, true, instance.since, &format!("In FAULT: {}", instance.faults.join(", ")));
     } else if instance.priority < instance.configured_priority {
         let cause =
@@ -78,8 +81,8 @@ pub(super) fn instance_problems(instance: &Instance) -> Vec<Problem> {
     }
     if let Some(takeover) = &instance.takeover {
         let mut services = takeover.services.iter();
-        let may_run =
-            takeover.removed_service_may_run || services.clone().any(|one| one.state == "stop_failed");
+        let may_run = takeover.removed_service_may_run
+            || services.clone().any(|one| one.state == ReportedServiceState::StopFailed);
         let is_critical = may_run || takeover.vip_blocked_by.is_some();
         if is_critical
             || takeover.penalty.is_some()
@@ -102,7 +105,11 @@ pub(super) fn server_problems(server: &VirtualServer) -> Vec<Problem> {
         problems.push(own(Code::IpvsRejected, error.clone()));
     }
     for real in server.real_servers.iter().filter(|real| real.is_down()) {
-        let code = if real.state == "drained" { Code::RealServerDrained } else { Code::RealServerDown };
+        let code = if real.state == RealServerState::Drained {
+            Code::RealServerDrained
+        } else {
+            Code::RealServerDown
+        };
         let cause = format!("{} of {name} is {}", real.address, real.state);
         problems.push(Problem::new(code, ObjectKind::RealServer, &real.address, real.since, cause));
     }

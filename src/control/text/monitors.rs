@@ -6,20 +6,20 @@ use vrrpd_proto::health::Code;
 use super::format::{duration, paragraphs};
 use super::style::Style;
 use super::table::columns;
-use crate::api::{BfdSession, Check, Monitors, TrackProcess};
+use crate::api::{BfdSession, Check, CheckState, Monitors, TrackProcess};
 use crate::diagnosis::Diagnosis;
 
 pub(super) fn tables(monitors: &Monitors, now: DateTime<Utc>, style: Style) -> String {
     let check = |check: &Check| {
         let since = check.since.map_or("-".to_owned(), |since| duration(now - since.0));
-        [check.name.clone(), check.state.clone(), since, result_with_output(check)]
+        [check.name.clone(), check.state.to_string(), since, result_with_output(check)]
     };
     let files = monitors.track_files.iter().map(|file| [file.name.clone(), file.value.to_string()]);
     let process =
         |one: &TrackProcess| [one.name.clone(), process_state(one).to_owned(), one.count.to_string()];
     let session = |one: &BfdSession| {
         let since = duration(now - one.since.0);
-        [one.name.clone(), one.state.clone(), since, one.neighbor.to_string(), one.detail.clone()]
+        [one.name.clone(), one.state.to_string(), since, one.neighbor.to_string(), one.detail.clone()]
     };
     paragraphs([
         columns(["CHECK", "STATE", "SINCE", "LAST RESULT"], monitors.checks.iter().map(check), style),
@@ -55,11 +55,11 @@ fn result_with_output(check: &Check) -> String {
 
 /// Describes how a check's last run ended, without its output.
 pub(crate) fn result(check: &Check) -> String {
-    match &*check.state {
-        "unused" if !check.probes.is_empty() => "no instance tracks this check".to_owned(),
-        "unused" => "no instance tracks this script".to_owned(),
+    match check.state {
+        CheckState::Unused if !check.probes.is_empty() => "no instance tracks this check".to_owned(),
+        CheckState::Unused => "no instance tracks this script".to_owned(),
         _ if check.detail.is_empty() => "no result yet".to_owned(),
-        "failing" if !check.in_effect => {
+        CheckState::Failing if !check.in_effect => {
             format!("{} (takes effect only after its first success)", check.detail)
         }
         _ => check.detail.clone(),

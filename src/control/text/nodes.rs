@@ -12,7 +12,7 @@ use super::state_tones::StateTones;
 use super::style::{Style, Tone};
 use super::table::{self, Cell};
 use super::vips;
-use crate::api::{ClusterFinding, ClusterNode, ClusterStatus, NodeInstance, Problem};
+use crate::api::{ClusterFinding, ClusterNode, ClusterStatus, InstanceState, NodeInstance, Problem};
 use crate::diagnosis::{Diagnosis, Evidence, is_conflict};
 
 /// Limit on the instances that get a column each in a pipe or file. With more, each instance gets a row.
@@ -52,8 +52,8 @@ impl<'c> States<'c> {
                 None => ("-".to_owned(), Tone::Plain),
             };
         };
-        let mut text = instance.state.to_ascii_uppercase();
-        if matches!(instance.state.as_str(), "master" | "backup") {
+        let mut text = instance.state.as_str().to_ascii_uppercase();
+        if matches!(instance.state, InstanceState::Master | InstanceState::Backup) {
             text += &format!(" {}", instance.priority);
         }
         if instance.maintenance {

@@ -10,7 +10,7 @@ pub(super) fn table(instances: &[Instance], style: Style) -> String {
     let rows = takeovers(instances).flat_map(|takeover| {
         takeover.services.iter().map(|service| {
             let (failures, details) = (service.failure_count.to_string(), details(service).join("; "));
-            [service.name.clone(), takeover.name.clone(), service.state.clone(), failures, details]
+            [service.name.clone(), takeover.name.clone(), service.state.to_string(), failures, details]
         })
     });
     columns(["SERVICE", "TAKEOVER", "STATE", "FAILURES", ""], rows, style)

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::style::Tone;
-use crate::api::{ClusterStatus, Node, Verdict, VipStatus, VipVerdict};
+use crate::api::{ClusterStatus, InstanceState, Node, Verdict, VipStatus, VipVerdict};
 
 /// The names of the instances whose state alone would give the wrong impression.
 #[derive(Default)]
@@ -45,12 +45,12 @@ impl<'a> StateTones<'a> {
         tones
     }
 
-    /// Returns the tone for `state`, as named in JSON, of the instance `name`.
-    pub(crate) fn tone(&self, name: &str, state: &str) -> Tone {
+    /// Returns the tone for `state` of the instance `name`.
+    pub(crate) fn tone(&self, name: &str, state: &InstanceState) -> Tone {
         match state {
-            "master" if self.split_brains.contains(name) => Tone::Critical,
-            "fault" if self.healthy.contains(name) => Tone::Plain,
-            _ => Tone::of_state(state),
+            InstanceState::Master if self.split_brains.contains(name) => Tone::Critical,
+            InstanceState::Fault if self.healthy.contains(name) => Tone::Plain,
+            _ => Tone::of_state(state.as_str()),
         }
     }
 }
@@ -84,7 +84,7 @@ mod tests {
             cache.set_statuses(vec![("web".into(), status, Vec::new())]);
             cache.set_problems(problems);
             let node = cache.node(None).unwrap();
-            assert_eq!(StateTones::of_node(&node).tone("web", "fault"), expected);
+            assert_eq!(StateTones::of_node(&node).tone("web", &InstanceState::Fault), expected);
         }
     }
 }

@@ -76,7 +76,7 @@ fn status_does_not_report_ok_for_a_daemon_that_sends_no_health() {
     let text = table(&node, now(), Style::PLAIN);
     assert!(text.contains("too old") && text.contains("`vrrpd upgrade`") && !text.contains("OK"), "{text}");
     assert!(check(&node, &[]).0.starts_with("OK"));
-    node.instances[0].state = "fault".into();
+    node.instances[0].state = "fault".to_owned().into();
     let text = table(&node, now(), Style::PLAIN);
     assert!(text.contains("CRITICAL, 1 problem") && text.contains("too old"), "{text}");
 }
@@ -112,7 +112,7 @@ fn a_check_whose_entries_are_all_ignored_is_listed_once() {
         ..GlobalStatus::default()
     });
     let checks = cache.node(None).unwrap().monitors.checks;
-    let states: Vec<_> = checks.iter().map(|check| (&*check.name, &*check.state)).collect();
+    let states: Vec<_> = checks.iter().map(|check| (&*check.name, check.state.as_str())).collect();
     assert_eq!(states, [("spare", "unused"), ("weighted", "disabled")]);
 }
 

@@ -5,7 +5,7 @@ use chrono::{DateTime, Utc};
 use super::format::{duration, time};
 use super::style::Style;
 use super::table::columns;
-use crate::api::{CheckResult, RealServer, ServerOverride, VirtualServer};
+use crate::api::{CheckOutcome, CheckResult, RealServer, ServerOverride, VirtualServer};
 
 /// Formats a table of the virtual servers, each followed by its real servers.
 pub(super) fn table(servers: &[VirtualServer], now: DateTime<Utc>, style: Style) -> String {
@@ -17,7 +17,13 @@ pub(super) fn table(servers: &[VirtualServer], now: DateTime<Utc>, style: Style)
 }
 
 fn row(server: &VirtualServer, now: DateTime<Utc>) -> [String; 5] {
-    [server.name.clone(), server.state.clone(), duration(now - server.since.0), quorum(server), notes(server)]
+    [
+        server.name.clone(),
+        server.state.to_string(),
+        duration(now - server.since.0),
+        quorum(server),
+        notes(server),
+    ]
 }
 
 /// Formats the weight of the real servers that are up and the weight that the quorum needs, as `2 of 3`.
@@ -48,7 +54,7 @@ fn real_row(real: &RealServer, now: DateTime<Utc>) -> [String; 5] {
         notes.push("no health checks".to_owned());
     }
     let since = duration(now - real.since.0);
-    [format!("  {}", real.address), real.state.clone(), since, weight(real), notes.join("; ")]
+    [format!("  {}", real.address), real.state.to_string(), since, weight(real), notes.join("; ")]
 }
 
 /// Formats an operator's override, such as `drain by alice: new disk, until 2026-12-23 14:00:00`.
@@ -70,16 +76,16 @@ pub(crate) fn weight(real: &RealServer) -> String {
 
 /// Formats a health check result, such as `TCP_CHECK 10.0.0.5:80: connection refused, 3 s ago`.
 pub(crate) fn result(check: &CheckResult, now: DateTime<Utc>) -> String {
-    let outcome = match (&*check.result, &*check.detail) {
-        ("waiting", _) => "no result yet",
-        (result, "") => result,
+    let outcome = match (&check.result, &*check.detail) {
+        (CheckOutcome::Waiting, _) => "no result yet",
+        (result, "") => result.as_str(),
         (_, detail) => detail,
     };
     let ago =
         check.at.map_or_else(String::new, |at| format!(", {} s ago", (now - at.0).num_seconds().max(0)));
     let qualifier = if check.unproven {
         ", takes effect only after its first success"
-    } else if check.up && check.result == "failed" {
+    } else if check.up && check.result == CheckOutcome::Failed {
         ", retrying"
     } else {
         ""

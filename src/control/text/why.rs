@@ -12,8 +12,8 @@ use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
 use super::{admin, changes, legacy, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
-    BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, NodeExplanation, Quorum,
-    ServerExplanation, VirtualServer, Weight,
+    BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, InstanceState, NodeExplanation,
+    Quorum, ServerExplanation, VirtualServer, Weight,
 };
 use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
@@ -97,16 +97,16 @@ fn has_local_failure(instance: &Instance, health: &Health) -> bool {
 }
 
 fn instance_state(instance: &Instance, changes: &[Change], health: &Health) -> String {
-    let state = instance.state.to_ascii_uppercase();
+    let state = instance.state.as_str().to_ascii_uppercase();
     let sentence = format!("{} is {state} since {}", instance.name, time(instance.since));
-    if instance.state != "master" && has_local_failure(instance, health) {
+    if instance.state != InstanceState::Master && has_local_failure(instance, health) {
         return sentence;
     }
 
     let last = changes
         .iter()
         .find(|change| change.name == instance.name)
-        .filter(|last| last.to == instance.state && !last.earlier_run);
+        .filter(|last| last.to.is(&instance.state) && !last.earlier_run);
     // With many instances, `changes` may not reach back to this instance's last change.
     let reason = last.map_or_else(|| reason_text(&instance.reason, &instance.faults.join(", ")), cause);
     format!("{sentence}: {reason}")
@@ -152,7 +152,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
         return is_listening.then(|| "No valid advert from a MASTER has arrived yet".to_owned());
     };
     let condition = match instance.takes_over_after {
-        _ if master.is_self || instance.state == "fault" => return None,
+        _ if master.is_self || instance.state == InstanceState::Fault => return None,
         Some(seconds) => format!("sends no advert for {seconds:.3} s"),
         None if instance.needs_lease => "loses the etcd lease".to_owned(),
         None => return None,
@@ -171,7 +171,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
 }
 
 fn server_state(server: &VirtualServer) -> String {
-    let (name, state, since) = (&server.name, server.state.to_ascii_uppercase(), time(server.since));
+    let (name, state, since) = (&server.name, server.state.as_str().to_ascii_uppercase(), time(server.since));
     let Quorum { weight, needed, .. } = server.quorum;
     format!(
         "{name} is {state} since {since}: its live real servers have weight {weight}, and its quorum is {needed}"

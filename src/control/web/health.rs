@@ -5,7 +5,7 @@ use vrrpd_proto::health::Code;
 
 use super::html::Html;
 use super::table::{TIME_FORMAT, badge, class, not_shown};
-use crate::api::{Node, Verdict};
+use crate::api::{InstanceState, Node, Verdict};
 use crate::diagnosis::{Diagnosis, RootCause, VipLine};
 use crate::text::format::duration;
 use crate::text::state_tones::StateTones;
@@ -36,12 +36,12 @@ pub(super) fn verdict(
 
 fn state_counts(out: &mut Html, node: &Node) {
     let state_tones = StateTones::of_node(node);
-    for state in ["master", "backup", "fault", "init"] {
+    for state in [InstanceState::Master, InstanceState::Backup, InstanceState::Fault, InstanceState::Init] {
         let instances = node.instances.iter().filter(|instance| instance.state == state);
-        let tones: Vec<Tone> = instances.map(|instance| state_tones.tone(&instance.name, state)).collect();
+        let tones: Vec<Tone> = instances.map(|instance| state_tones.tone(&instance.name, &state)).collect();
         if let Some(&first) = tones.first() {
             let tone = if tones.contains(&Tone::Critical) { Tone::Critical } else { first };
-            badge(out, tone, &format!("{} {}", tones.len(), state.to_ascii_uppercase()));
+            badge(out, tone, &format!("{} {}", tones.len(), state.as_str().to_ascii_uppercase()));
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn instances(
         let interface = instance.interface.as_deref().unwrap_or("no interface");
         let group = instance.group.as_ref().map_or(String::new(), |group| format!(", group {group}"));
         name_cell(out, &instance.name, &format!("{interface}, VRID {}{group}", instance.vrid));
-        state_cell_with_tone(out, &instance.state, state_tones.tone(&instance.name, &instance.state));
+        state_cell_with_tone(out, instance.state.as_str(), state_tones.tone(&instance.name, &instance.state));
         since_cell(out, Some(instance.since), now);
         vips_cell(out, instance);
         let master = match &instance.master {
@@ -39,7 +39,7 @@ pub(super) fn instances(
         out.markup("<td class=\"wide\">");
         let notes = text::instances::notes(instance);
         if notes.is_empty() {
-            let last = cache.last_change(&instance.name).filter(|last| last.to == instance.state);
+            let last = cache.last_change(&instance.name).filter(|last| last.to.is(&instance.state));
             let last = audience.view(last.cloned());
             out.text(&last.as_ref().map_or_else(|| format::reason_text(&instance.reason, ""), format::cause));
         }
@@ -67,7 +67,7 @@ pub(super) fn services(out: &mut Html, instances: &[Instance]) {
     let header = ["Service", "State", "Failures", "Details"];
     section(out, "Services", &header, rows, |out, (takeover, service)| {
         name_cell(out, &service.name, &takeover.name);
-        state_cell(out, &service.state);
+        state_cell(out, service.state.as_str());
         value_cell(out, "Failures", service.failure_count);
         out.markup("<td class=\"wide\">");
         for detail in text::services::details(service) {
@@ -82,9 +82,9 @@ pub(super) fn changes(out: &mut Html, changes: &[Change]) {
         name_cell(out, &change.name, change.real_server.as_deref().unwrap_or_default());
         out.markup("<td class=\"state\">");
         if let Some(from) = &change.from {
-            out.element("", from.to_ascii_uppercase(), " &rarr; ");
+            out.element("", from.as_str().to_ascii_uppercase(), " &rarr; ");
         }
-        out.element("<b>", change.to.to_ascii_uppercase(), "</b></td>");
+        out.element("<b>", change.to.as_str().to_ascii_uppercase(), "</b></td>");
         out.element("<td class=\"brief quiet\">", change.at, "</td>");
         out.element("<td class=\"wide\">", format::cause(change), "</td>");
     });

@@ -11,7 +11,7 @@ pub(super) fn write(out: &mut Html, monitors: &Monitors, now: DateTime<Utc>) {
     let header = ["Check", "State", "For", "Last result"];
     section(out, "Health checks", &header, &monitors.checks, |out, check| {
         name_cell(out, &check.name, "");
-        state_cell(out, &check.state);
+        state_cell(out, check.state.as_str());
         since_cell(out, check.since, now);
         out.element("<td class=\"wide\">", result(check), "");
         if !check.output.is_empty() {
@@ -32,7 +32,7 @@ pub(super) fn write(out: &mut Html, monitors: &Monitors, now: DateTime<Utc>) {
     let header = ["Session", "State", "For", "Details"];
     section(out, "BFD sessions", &header, &monitors.bfd_sessions, |out, session| {
         name_cell(out, &session.name, &format!("neighbor {}", session.neighbor));
-        state_cell(out, &session.state);
+        state_cell(out, session.state.as_str());
         since_cell(out, Some(session.since), now);
         out.element("<td class=\"wide\">", &session.detail, "</td>");
     });

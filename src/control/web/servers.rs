@@ -25,7 +25,7 @@ pub(super) fn write(out: &mut Html, node: &Node, now: DateTime<Utc>) {
 
 fn server_cells(out: &mut Html, server: &VirtualServer, now: DateTime<Utc>) {
     name_cell(out, &server.name, "");
-    state_cell(out, &server.state);
+    state_cell(out, server.state.as_str());
     since_cell(out, Some(server.since), now);
     value_cell(out, "Weight", quorum(server));
     out.element("<td class=\"wide\">", notes(server), "</td>");
@@ -33,7 +33,7 @@ fn server_cells(out: &mut Html, server: &VirtualServer, now: DateTime<Utc>) {
 
 fn real_cells(out: &mut Html, real: &RealServer, now: DateTime<Utc>) {
     out.element("<th scope=\"row\" class=\"real\">", &real.address, "</th>");
-    state_cell(out, &real.state);
+    state_cell(out, real.state.as_str());
     since_cell(out, Some(real.since), now);
     value_cell(out, "Weight", weight(real));
     out.markup("<td class=\"wide\">");

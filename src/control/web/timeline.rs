@@ -9,7 +9,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::html::Html;
 use super::table::class;
-use crate::api::{Change, Instance, Timestamp};
+use crate::api::{Change, HistoryState, Instance, Timestamp};
 use crate::privacy::Audience;
 use crate::text::{Tone, format};
 
@@ -77,15 +77,20 @@ fn row(out: &mut Html, name: &str, changes: &[Change], now: DateTime<Utc>) {
     let with_end = |(index, change)| (change, end_of(change, changes[..index].last(), now));
     let mut periods: Vec<_> = changes.iter().enumerate().rev().map(with_end).collect();
     // Later shapes cover earlier ones, and a recovery must not hide a short failure.
-    periods.sort_by_key(|(change, _)| (change.to == "fault", change.to != "master"));
+    periods.sort_by_key(|(change, _)| (change.to == HistoryState::Fault, change.to != HistoryState::Master));
     for (change, end) in periods {
         period(out, change, end, now);
     }
     out.markup("</svg>");
-    let moves_vips = |change: &&Change| change.to == "master" || change.from.as_deref() == Some("master");
+    let moves_vips =
+        |change: &&Change| change.to == HistoryState::Master || change.from == Some(HistoryState::Master);
     // After a failback, the cause of the failover is in the change before the last.
     for change in changes.iter().filter(moves_vips).take(2) {
-        out.element("<small><b>", if change.to == "master" { "Became" } else { "Left" }, " MASTER</b> at ");
+        out.element(
+            "<small><b>",
+            if change.to == HistoryState::Master { "Became" } else { "Left" },
+            " MASTER</b> at ",
+        );
         out.element("", time_and_cause(change), "</small>");
     }
     out.markup("</div>\n");
@@ -97,14 +102,14 @@ fn period(out: &mut Html, change: &Change, end: DateTime<Utc>, now: DateTime<Utc
         return;
     }
     let (left, right) = (position(change.at.0, now), position(end, now));
-    out.element("<g class=\"", class(Tone::of_state(&change.to)), "\">");
-    out.element("<title>", change.to.to_ascii_uppercase(), " at ");
+    out.element("<g class=\"", class(Tone::of_state(change.to.as_str())), "\">");
+    out.element("<title>", change.to.as_str().to_ascii_uppercase(), " at ");
     out.element("", time_and_cause(change), "</title>");
     out.element("<rect x=\"", format_args!("{left:.2}"), "%\" ");
     out.element("width=\"", format_args!("{:.2}", (right - left).max(0.0)), "%\" height=\"100%\"/>");
     if left > 0.0 {
         out.element("<rect class=\"mark\" x=\"", format_args!("{left:.2}"), "%\" width=\"3\" ");
-        out.element("y=\"", if change.to == "master" { -25 } else { 0 }, "%\" height=\"125%\"/>");
+        out.element("y=\"", if change.to == HistoryState::Master { -25 } else { 0 }, "%\" height=\"125%\"/>");
     }
     out.markup("</g>");
 }
@@ -114,7 +119,7 @@ fn period(out: &mut Html, change: &Change, end: DateTime<Utc>, now: DateTime<Utc
 fn end_of(change: &Change, next: Option<&Change>, now: DateTime<Utc>) -> DateTime<Utc> {
     let follows = |next: &Change| match &next.from {
         Some(from) => *from == change.to && next.earlier_run == change.earlier_run,
-        None => change.to == "stop",
+        None => change.to == HistoryState::Stop,
     };
     match next {
         None if !change.earlier_run => now,
@@ -146,8 +151,8 @@ mod tests {
             at: Timestamp(now() - TimeDelta::hours(hours_ago)),
             name: "web".to_owned(),
             real_server: None,
-            from: from.map(str::to_owned),
-            to: to.to_owned(),
+            from: from.map(|from| from.to_owned().into()),
+            to: to.to_owned().into(),
             reason: "fault".to_owned(),
             detail: format!("<{hours_ago}>"),
             cause: None,

@@ -1,0 +1,211 @@
+//! The states of instances, checks, services and servers in the API.
+
+use vrrpd_proto::balancer::ServerState;
+use vrrpd_proto::bfd;
+use vrrpd_proto::takeover::services::ServiceState;
+use vrrpd_proto::vrrp::State;
+
+use super::open_enum::open_enum;
+
+open_enum! {
+    /// The VRRP state of an instance.
+    InstanceState {
+        /// The instance has not started yet.
+        Init = "init",
+        /// The instance is BACKUP.
+        Backup = "backup",
+        /// The instance is MASTER.
+        Master = "master",
+        /// The instance cannot take part in the election.
+        Fault = "fault",
+    }
+}
+
+impl From<State> for InstanceState {
+    fn from(state: State) -> Self {
+        match state {
+            State::Init => Self::Init,
+            State::Backup => Self::Backup,
+            State::Master => Self::Master,
+            State::Fault => Self::Fault,
+        }
+    }
+}
+
+open_enum! {
+    /// A state in the history of an instance, a real server or a virtual server's quorum.
+    HistoryState {
+        /// See [`InstanceState::Init`].
+        Init = "init",
+        /// See [`InstanceState::Backup`].
+        Backup = "backup",
+        /// See [`InstanceState::Master`].
+        Master = "master",
+        /// See [`InstanceState::Fault`].
+        Fault = "fault",
+        /// The instance was stopped.
+        Stop = "stop",
+        /// The real server is up, or the quorum is reached.
+        Up = "up",
+        /// The real server is down, or the quorum is lost.
+        Down = "down",
+        /// An operator has drained the real server.
+        Drained = "drained",
+    }
+}
+
+impl HistoryState {
+    /// Whether this is the VRRP state `state`.
+    pub(crate) fn is(&self, state: &InstanceState) -> bool {
+        self.as_str() == state.as_str()
+    }
+}
+
+impl From<State> for HistoryState {
+    fn from(state: State) -> Self {
+        match state {
+            State::Init => Self::Init,
+            State::Backup => Self::Backup,
+            State::Master => Self::Master,
+            State::Fault => Self::Fault,
+        }
+    }
+}
+
+impl From<ServerState> for HistoryState {
+    fn from(state: ServerState) -> Self {
+        match state {
+            ServerState::Up => Self::Up,
+            ServerState::Down => Self::Down,
+            ServerState::Drained => Self::Drained,
+        }
+    }
+}
+
+open_enum! {
+    /// The state of a `vrrp_script`.
+    CheckState {
+        /// The check passes.
+        Passing = "passing",
+        /// The check fails.
+        Failing = "failing",
+        /// The check has no result yet.
+        Pending = "pending",
+        /// The check cannot run.
+        Disabled = "disabled",
+        /// No instance tracks the check.
+        Unused = "unused",
+    }
+}
+
+open_enum! {
+    /// The state of a BFD session, as defined in RFC 5880.
+    BfdState {
+        /// The session is established.
+        Up = "up",
+        /// This node receives the neighbor's packets, but the neighbor has not confirmed the session.
+        Init = "init",
+        /// The session is down or has just been created.
+        Down = "down",
+        /// The session is held down administratively.
+        AdminDown = "admin_down",
+    }
+}
+
+impl From<bfd::State> for BfdState {
+    fn from(state: bfd::State) -> Self {
+        match state {
+            bfd::State::AdminDown => Self::AdminDown,
+            bfd::State::Down => Self::Down,
+            bfd::State::Init => Self::Init,
+            bfd::State::Up => Self::Up,
+        }
+    }
+}
+
+open_enum! {
+    /// The state of a `vrrp_service`. Each variant stands for the [`ServiceState`] of the same name.
+    #[allow(missing_docs, reason = "`ServiceState` describes the variants")]
+    ReportedServiceState {
+        Unknown = "unknown",
+        Stopped = "stopped",
+        Starting = "starting",
+        Running = "running",
+        Stopping = "stopping",
+        Failed = "failed",
+        Retrying = "retrying",
+        StopFailed = "stop_failed",
+    }
+}
+
+impl From<ServiceState> for ReportedServiceState {
+    fn from(state: ServiceState) -> Self {
+        match state {
+            ServiceState::Unknown => Self::Unknown,
+            ServiceState::Stopped => Self::Stopped,
+            ServiceState::Starting => Self::Starting,
+            ServiceState::Running => Self::Running,
+            ServiceState::Stopping => Self::Stopping,
+            ServiceState::Failed => Self::Failed,
+            ServiceState::Retrying => Self::Retrying,
+            ServiceState::StopFailed => Self::StopFailed,
+        }
+    }
+}
+
+open_enum! {
+    /// The state of a virtual server.
+    VirtualServerState {
+        /// The virtual server has quorum and is in the IPVS table.
+        Up = "up",
+        /// The virtual server lacks quorum, or is not in the IPVS table.
+        Down = "down",
+    }
+}
+
+open_enum! {
+    /// The state of a real server.
+    RealServerState {
+        /// The real server passes its health checks.
+        Up = "up",
+        /// The real server fails a health check.
+        Down = "down",
+        /// The real server is down, but stays in the IPVS table with weight 0.
+        Inhibited = "inhibited",
+        /// An operator has drained the real server.
+        Drained = "drained",
+        /// No health check has decided the state.
+        Unchecked = "unchecked",
+        /// The real server is unexpectedly absent from the IPVS table.
+        Missing = "missing",
+    }
+}
+
+open_enum! {
+    /// The latest result of a real server's health check.
+    CheckOutcome {
+        /// The check has passed.
+        Passed = "passed",
+        /// The check has failed.
+        Failed = "failed",
+        /// A local error has prevented the check.
+        Unknown = "unknown",
+        /// The check has no result yet.
+        Waiting = "waiting",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_state_of_a_later_version_is_kept_as_it_was_received() {
+        for (json, state) in
+            [("\"admin_down\"", BfdState::AdminDown), ("\"later\"", BfdState::Other("later".to_owned()))]
+        {
+            assert_eq!(serde_json::from_str::<BfdState>(json).unwrap(), state);
+            assert_eq!(serde_json::to_string(&state).unwrap(), json);
+        }
+    }
+}
