@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
-use vrrpd_control::api::{ClusterStatus, Node, Verdict};
+use vrrpd_control::api::{ClusterStatus, ErrorCode, Node, Verdict};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
 
@@ -70,7 +70,7 @@ fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Exit
 fn nodes(socket: &Path, json: bool) -> Exit {
     let reply = match client::nodes(socket) {
         Ok(reply) => reply,
-        Err(ClientError::Rejected(404, error)) if error.code == "unknown_path" => {
+        Err(ClientError::Rejected(404, error)) if error.code == ErrorCode::UnknownPath => {
             let message = "the running daemon is too old to support `vrrpd nodes`; run `vrrpd upgrade` to switch to the \
                            installed binary";
             return Outcome::error(Exit::Unreachable, message).print_reply();

@@ -303,7 +303,8 @@ impl Search<'_> {
 
     fn is_ignored_now(&self, check: &str) -> bool {
         let mut problems = self.running.iter().flat_map(|health| &health.problems);
-        problems.any(|problem| problem.code == Code::CheckDisabled.as_str() && problem.object.name == check)
+        problems
+            .any(|problem| problem.code.known() == Some(Code::CheckDisabled) && problem.object.name == check)
     }
 
     /// Reports the lines of a script that have another effect.

@@ -52,7 +52,7 @@ fn availability(vip: &VipStatus) -> Availability {
 
 /// Adds a problem to the views of the instances that it affects.
 fn add_problem(views: &mut BTreeMap<String, DaemonView>, problem: Problem) {
-    let Some(code) = Code::from_name(&problem.code) else { return };
+    let Some(code) = problem.code.known() else { return };
     let severity = match problem.severity {
         health::Severity::Warning => Severity::Warning,
         health::Severity::Critical => Severity::Error,

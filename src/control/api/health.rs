@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Secret;
 use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 
+use super::codes::{ProblemCode, ReportedObjectKind};
 use super::common::{Timestamp, WallClock};
 use super::verdict::Verdict;
 use super::vip::VipStatus;
@@ -30,7 +31,7 @@ pub(crate) struct HealthEvent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
     /// The stable problem code, such as `check_failed`. A newer daemon may add codes.
-    pub code: String,
+    pub code: ProblemCode,
     /// The severity of this problem, which may differ from the usual one of its code.
     pub severity: Severity,
     /// The object that has the problem.
@@ -52,7 +53,7 @@ pub struct Problem {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Object {
     /// The type of the object, such as `interface` or `check`.
-    pub kind: String,
+    pub kind: ReportedObjectKind,
     /// The name of the object.
     pub name: String,
 }
@@ -84,9 +85,9 @@ impl Problem {
     /// Creates a problem that has the usual severity of `code` and affects the whole node.
     pub(crate) fn new(code: Code, kind: ObjectKind, name: &str, since: Timestamp, cause: String) -> Self {
         Self {
-            code: code.as_str().to_owned(),
+            code: ProblemCode::Known(code),
             severity: code.severity(),
-            object: Object { kind: kind.as_str().to_owned(), name: name.to_owned() },
+            object: Object { kind: kind.into(), name: name.to_owned() },
             affects: Vec::new(),
             since,
             cause,
@@ -108,7 +109,7 @@ impl Problem {
     }
 
     /// Returns what identifies the problem from one poll to the next.
-    pub(crate) fn key(&self) -> (String, Object) {
+    pub(crate) fn key(&self) -> (ProblemCode, Object) {
         (self.code.clone(), self.object.clone())
     }
 }

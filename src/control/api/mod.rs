@@ -1,6 +1,7 @@
 //! The types of the HTTP API on the Unix sockets: JSON replies and operator commands. Their field names must not change.
 
 mod bfd;
+mod codes;
 mod command;
 mod common;
 mod health;
@@ -18,6 +19,7 @@ mod virtual_servers;
 mod wait;
 
 pub use bfd::BfdSession;
+pub use codes::{ConflictKind, ErrorCode, ProblemCode, ReportedFindingKind, ReportedObjectKind};
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::codes::ReportedFindingKind;
 use super::common::Timestamp;
 use super::states::InstanceState;
 use super::verdict::Verdict;
@@ -90,7 +91,7 @@ pub struct ClusterInstance {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFinding {
     /// The stable name of the finding, such as `no_standby`.
-    pub kind: String,
+    pub kind: ReportedFindingKind,
     /// The severity of the finding, which is never `ok`.
     pub severity: Verdict,
     /// What the finding is about: usually the name of an instance or node.

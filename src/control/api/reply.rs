@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use super::codes::ErrorCode;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
 use vrrpd_proto::plan::Plan;
@@ -37,12 +38,12 @@ pub struct ErrorBody {
 }
 
 impl ErrorBody {
-    pub(crate) fn new(code: &str, message: String, did_you_mean: Option<String>) -> Self {
-        Self { error: ApiError { code: code.to_owned(), message, did_you_mean } }
+    pub(crate) fn new(code: ErrorCode, message: String, did_you_mean: Option<String>) -> Self {
+        Self { error: ApiError { code, message, did_you_mean } }
     }
 
     pub(crate) fn vrrp_unresponsive() -> Self {
-        Self::new("worker_silent", "the VRRP process is not responding".to_owned(), None)
+        Self::new(ErrorCode::WorkerSilent, "the VRRP process is not responding".to_owned(), None)
     }
 }
 
@@ -50,7 +51,7 @@ impl ErrorBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiError {
     /// A stable error code for programs.
-    pub code: String,
+    pub code: ErrorCode,
     /// A description of the error, for the operator.
     pub message: String,
     /// A suggested correction, if the request contained an unknown name.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::Tracked;
 use vrrpd_proto::health::{Code, ObjectKind};
 
+use super::codes::{ConflictKind, ReportedObjectKind};
 use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
 use super::health::{Health, Problem};
 use super::monitors::Monitors;
@@ -74,7 +75,7 @@ impl Unavailable {
     pub(crate) fn new(node: &str, Health { mut problems, .. }: Health) -> Self {
         // The supervisor's query may have been answered just before the process stopped responding.
         let explains = |one: &Problem| {
-            one.object.kind == ObjectKind::Process.as_str()
+            one.object.kind == ReportedObjectKind::Process
                 && matches!(&*one.object.name, "vrrp" | "supervisor")
         };
         if !problems.iter().any(explains) {
@@ -214,7 +215,7 @@ pub struct FenceStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
     /// The kind of conflict, such as `second_master` or `no_standby`.
-    pub kind: String,
+    pub kind: ConflictKind,
     /// IP address of the other router, or MAC address of the other host.
     pub with: String,
     /// When the conflict was first seen.

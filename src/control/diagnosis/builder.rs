@@ -3,12 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use vrrpd_proto::health::{Code, ObjectKind};
+use vrrpd_proto::health::Code;
 
 use super::relations::{EFFECTS, covers, explains, explains_verdict};
 use super::root_cause::RootCause;
 use super::vip_lines::{VipLine, summarize};
-use crate::api::{ClusterFinding, Instance, InstanceState, Problem, Verdict, VipStatus, VipVerdict};
+use crate::api::{
+    ClusterFinding, Instance, InstanceState, Problem, ReportedObjectKind, Verdict, VipStatus, VipVerdict,
+};
 
 /// The parts of the replies that a view has.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,7 +61,7 @@ impl<'a> Builder<'a> {
         let mut builder = Self::default();
         let mut possible_effects = Vec::new();
         for problem in problems {
-            match Code::from_name(&problem.code) {
+            match problem.code.known() {
                 Some(code) if EFFECTS.contains(&code) => {
                     possible_effects.push((code, problem));
                 }
@@ -78,8 +80,8 @@ impl<'a> Builder<'a> {
 
     fn add_cause(&mut self, problem: &'a Problem) {
         let mut position = self.causes.len();
-        if problem.object.kind == ObjectKind::Instance.as_str() {
-            position = *self.by_sentence.entry([&problem.code, &problem.cause]).or_insert(position);
+        if problem.object.kind == ReportedObjectKind::Instance {
+            position = *self.by_sentence.entry([problem.code.as_str(), &problem.cause]).or_insert(position);
         }
         if position == self.causes.len() {
             self.causes.push(RootCause::new(problem));
@@ -168,7 +170,7 @@ impl<'a> Builder<'a> {
     /// Returns whether `finding` is now listed beneath a cause.
     fn add_finding(&mut self, finding: &'a ClusterFinding) -> bool {
         // A finding that can become a problem has the name of that problem's code.
-        let Some(code) = Code::from_name(&finding.kind) else { return false };
+        let Some(code) = Code::from_name(finding.kind.as_str()) else { return false };
         let Some(cause) = self.find(&finding.subject, |problem| covers(problem, code)) else { return false };
         cause.add_consequence(code, &finding.message)
     }

@@ -19,13 +19,13 @@ pub(super) enum VerdictRemedy {
 
 /// Whether `cause` accounts for the problem or finding `effect`.
 pub(super) fn explains(cause: &Problem, effect: Code) -> bool {
-    let Some(code) = Code::from_name(&cause.code) else { return false };
+    let Some(code) = cause.code.known() else { return false };
     relations::explains(code, cause.severity == Severity::Critical, effect)
 }
 
 /// Whether `problem` is, or accounts for, the problem or finding `code`.
 pub(super) fn covers(problem: &Problem, code: Code) -> bool {
-    problem.code == code.as_str() || explains(problem, code)
+    problem.code.is(code) || explains(problem, code)
 }
 
 /// Returns `None` unless `problem` accounts for `verdict`. `is_master` is whether the instance is MASTER on this node.
@@ -34,7 +34,7 @@ pub(super) fn explains_verdict(
     verdict: VipVerdict,
     is_master: bool,
 ) -> Option<VerdictRemedy> {
-    let code = Code::from_name(&problem.code)?;
+    let code = problem.code.known()?;
     let is_critical = problem.severity == Severity::Critical;
     let is_failure = is_local_failure(problem);
     let remedy = match verdict {
@@ -57,7 +57,7 @@ pub(super) fn explains_verdict(
 /// Whether `problem` puts its instances into FAULT or lowers their priority.
 pub(crate) fn is_local_failure(problem: &Problem) -> bool {
     matches!(
-        Code::from_name(&problem.code),
+        problem.code.known(),
         Some(
             Code::InterfaceDown
                 | Code::InstanceFault

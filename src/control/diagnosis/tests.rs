@@ -108,7 +108,7 @@ fn checked_views(pair: &Pair, cache: &StateCache, opening: &Opening) -> String {
     for view in [&status, &why, &page] {
         assert_eq!(view.matches(opening.cause).count(), 1, "{view}");
         for problem in cache.health(&[]).problems {
-            assert!(view.contains(&problem.code), "{}:\n{view}", problem.code);
+            assert!(view.contains(problem.code.as_str()), "{}:\n{view}", problem.code);
         }
     }
     mask_times(&format!("$ vrrpd status\n{status}\n$ vrrpd why\n{why}"))

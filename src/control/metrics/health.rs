@@ -33,7 +33,12 @@ pub(super) fn write(out: &mut Exposition, health: &Health) -> usize {
 
 fn labels(problem: &Problem) -> [(&'static str, &str); 4] {
     let Problem { code, severity, object, .. } = problem;
-    [("code", code), ("severity", severity.as_str()), ("kind", &object.kind), ("object", &object.name)]
+    [
+        ("code", code.as_str()),
+        ("severity", severity.as_str()),
+        ("kind", object.kind.as_str()),
+        ("object", &object.name),
+    ]
 }
 
 pub(super) fn write_bfd_sessions(out: &mut Exposition, sessions: &[BfdSession]) {

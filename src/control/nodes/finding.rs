@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use crate::api::ReportedFindingKind;
 use vrrpd_proto::health::Severity;
 
 /// Something that is wrong with the cluster.
@@ -44,21 +45,22 @@ pub enum FindingKind {
     Maintenance,
 }
 
-impl FindingKind {
-    /// Returns the name used in JSON. It never changes.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::SplitBrain => "split_brain",
-            Self::NoMaster => "no_master",
-            Self::ServiceDown | Self::MasterFailing => "master_failing",
-            Self::NoStandby => "no_standby",
-            Self::ConfigDrift => "config_drift",
-            Self::UnknownNode => "unknown_node",
-            Self::NodeDegraded => "node_degraded",
-            Self::Maintenance => "maintenance",
+impl From<FindingKind> for ReportedFindingKind {
+    fn from(kind: FindingKind) -> Self {
+        match kind {
+            FindingKind::SplitBrain => Self::SplitBrain,
+            FindingKind::NoMaster => Self::NoMaster,
+            FindingKind::ServiceDown | FindingKind::MasterFailing => Self::MasterFailing,
+            FindingKind::NoStandby => Self::NoStandby,
+            FindingKind::ConfigDrift => Self::ConfigDrift,
+            FindingKind::UnknownNode => Self::UnknownNode,
+            FindingKind::NodeDegraded => Self::NodeDegraded,
+            FindingKind::Maintenance => Self::Maintenance,
         }
     }
+}
 
+impl FindingKind {
     pub fn severity(self) -> Severity {
         if matches!(self, Self::SplitBrain | Self::NoMaster | Self::ServiceDown) {
             Severity::Critical

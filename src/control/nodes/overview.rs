@@ -97,7 +97,7 @@ fn node(view: &NodeView) -> ClusterNode {
 
 fn finding(Finding { kind, subject, text, .. }: &Finding) -> ClusterFinding {
     ClusterFinding {
-        kind: kind.as_str().to_owned(),
+        kind: (*kind).into(),
         severity: kind.severity().into(),
         subject: subject.clone(),
         message: text.clone(),

@@ -101,8 +101,15 @@ fn cluster(states: &str) -> Vec<NodeView> {
 /// Returns the findings except unknown nodes, with `!` after the kind of those that raise an alert.
 fn findings(views: &[NodeView]) -> Vec<String> {
     let all = Assessment::of(views).findings.into_iter().filter(|one| one.kind != FindingKind::UnknownNode);
-    all.map(|one| format!("{}{} {}", one.kind.as_str(), if one.alerts { "!" } else { "" }, one.text))
-        .collect()
+    all.map(|one| {
+        format!(
+            "{}{} {}",
+            crate::api::ReportedFindingKind::from(one.kind),
+            if one.alerts { "!" } else { "" },
+            one.text
+        )
+    })
+    .collect()
 }
 
 #[test]

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use vrrpd_proto::plan::Plan;
 
 use super::http::{self, MALFORMED, MAX_HEADERS, REQUEST_TIMEOUT, Response, TIMED_OUT};
-use crate::api::{ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
+use crate::api::{ControlCommand, ErrorBody, ErrorCode, Outcome, RefusalReason, Report, SCHEMA};
 
 /// File name of the command socket, which is in the same directory as the read-only socket.
 pub const COMMAND_SOCKET: &str = "steer.sock";
@@ -101,12 +101,12 @@ fn response_for(outcome: Outcome) -> Response {
         }
         Outcome::Refused { why, message, did_you_mean } => {
             let (status, code) = match why {
-                RefusalReason::Malformed => (400, "bad_request"),
-                RefusalReason::WrongMethod => (405, "method"),
-                RefusalReason::NotPermitted => (403, "not_permitted"),
-                RefusalReason::UnknownName => (404, "unknown_name"),
-                RefusalReason::Busy => (409, "busy"),
-                RefusalReason::Unavailable => (503, "worker_silent"),
+                RefusalReason::Malformed => (400, ErrorCode::BadRequest),
+                RefusalReason::WrongMethod => (405, ErrorCode::Method),
+                RefusalReason::NotPermitted => (403, ErrorCode::NotPermitted),
+                RefusalReason::UnknownName => (404, ErrorCode::UnknownName),
+                RefusalReason::Busy => (409, ErrorCode::Busy),
+                RefusalReason::Unavailable => (503, ErrorCode::WorkerSilent),
             };
             let extra_headers = if why == RefusalReason::WrongMethod { "Allow: POST\r\n" } else { "" };
             Response { extra_headers, ..http::json(status, &ErrorBody::new(code, message, did_you_mean)) }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::api::{ErrorBody, json_line};
+use crate::api::{ErrorBody, ErrorCode, json_line};
 
 /// Size limit for the request line and headers, in bytes.
 const MAX_HEAD_LEN: usize = 8192;
@@ -46,7 +46,7 @@ pub(crate) async fn read(
     stream: &mut (impl AsyncRead + Unpin),
     within: Duration,
 ) -> Result<Request, Response> {
-    let refused = |status, message: &str| error_response(status, "bad_request", message);
+    let refused = |status, message: &str| error_response(status, ErrorCode::BadRequest, message);
     match timeout(within, read_head(stream)).await {
         Err(_) => Err(refused(408, TIMED_OUT)),
         Ok(Err(error)) if error.kind() == io::ErrorKind::FileTooLarge => {
@@ -178,7 +178,7 @@ fn format_head(status: u16, content_type: &str, extra_headers: &str, length: Opt
     )
 }
 
-pub(crate) fn error_response(status: u16, code: &str, message: &str) -> Response {
+pub(crate) fn error_response(status: u16, code: ErrorCode, message: &str) -> Response {
     json(status, &ErrorBody::new(code, message.to_owned(), None))
 }
 

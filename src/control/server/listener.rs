@@ -21,7 +21,7 @@ use super::limits::{ConnectionGuard, Peer};
 use super::poll::Needs;
 use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
-use crate::api::{self, ErrorBody, HealthEvent, InstanceState, Node, WaitCondition};
+use crate::api::{self, ErrorBody, ErrorCode, HealthEvent, InstanceState, Node, WaitCondition};
 use crate::privacy::{Client, Reveal};
 use crate::{metrics, web};
 
@@ -60,7 +60,7 @@ async fn accept_local(
         let credentials = stream.peer_cred().ok();
         let user = credentials.map_or(u32::MAX, |peer| peer.uid());
         if let Some(refusal) = refusal.as_ref().filter(|_| user != 0 && user != geteuid().as_raw()) {
-            let response = http::error_response(503, "busy", refusal);
+            let response = http::error_response(503, ErrorCode::Busy, refusal);
             spawn_local(async move { http::write(&mut stream, &response).await });
             continue;
         }
@@ -104,7 +104,7 @@ async fn retry_accept<T>(accept: impl AsyncFn() -> io::Result<T>) -> T {
 }
 
 fn busy() -> Response {
-    http::error_response(429, "busy", "too many connections to vrrpd; try again later")
+    http::error_response(429, ErrorCode::Busy, "too many connections to vrrpd; try again later")
 }
 
 /// Serves one connection as [`serve`] does for an unprivileged user. This is the entry point for `tests/fuzz`.
@@ -178,7 +178,7 @@ async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) 
         Err(response) if response.status != 404 => response,
         _ => http::error_response(
             404,
-            "unknown_path",
+            ErrorCode::UnknownPath,
             "unknown path; this port serves only /, /metrics, /v1/node and /v1/nodes",
         ),
     };
@@ -234,7 +234,7 @@ async fn nodes_response(service: &ControlService) -> Response {
         let message = "the running configuration has no `nodes` line; on every node, add `@vrrpd metrics ADDRESS:9165` with \
                        its own address and `@vrrpd nodes ADDRESS:9165 ADDRESS:9165 ...` with all of them to `global_defs`, \
                        then run `vrrpd reload`";
-        return http::error_response(404, "no_nodes", message);
+        return http::error_response(404, ErrorCode::NoNodes, message);
     };
     http::json(200, &*cluster)
 }
@@ -317,7 +317,7 @@ async fn wait(
             // Every condition holds for an empty list of instances.
             Ok(node) if node.instances.is_empty() => {
                 let message = format!("{name} is a virtual server; `wait` needs an instance or a sync group");
-                return http::error_response(404, "unknown_name", &message);
+                return http::error_response(404, ErrorCode::UnknownName, &message);
             }
             Ok(node) => node,
             Err(error) => return http::json(404, &error),
@@ -335,7 +335,7 @@ async fn wait(
 fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -> bool {
     // A hold that has no effect is no problem, and never ends.
     let mut problems = node.health.iter().flat_map(|health| &health.problems);
-    let is_held = problems.any(|problem| problem.code == Code::SwitchoverHold.as_str());
+    let is_held = problems.any(|problem| problem.code.is(Code::SwitchoverHold));
     node.instances.iter().all(|instance| match condition {
         WaitCondition::State(state) => instance.state == *state,
         WaitCondition::Served => instance.master.is_some(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd_model::config::MetricNames;
 
 use super::http::{Request, Response, error_response};
-use crate::api::{MAX_WAIT_SECONDS, WaitCondition};
+use crate::api::{ErrorCode, MAX_WAIT_SECONDS, WaitCondition};
 
 /// A route of the read-only HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ const DEFAULT_WAIT_SECONDS: f64 = 30.0;
 /// Returns the route for an HTTP request, or the error response to send.
 pub(crate) fn route(request: &Request) -> Result<Route, Response> {
     if !["GET", "HEAD"].contains(&request.method.as_str()) {
-        let response = error_response(405, "method", "method not allowed; use GET or HEAD");
+        let response = error_response(405, ErrorCode::Method, "method not allowed; use GET or HEAD");
         return Err(Response { extra_headers: "Allow: GET, HEAD\r\n", ..response });
     }
     let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
@@ -58,7 +58,7 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
                 let names = WaitCondition::NAMES.join(", ");
                 return Err(error_response(
                     400,
-                    "unknown_state",
+                    ErrorCode::UnknownState,
                     &format!("unknown state; expected one of {names}"),
                 ));
             };
@@ -68,12 +68,16 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
                 Ok(seconds) if (0.0..=MAX_WAIT_SECONDS).contains(&seconds) => {
                     Ok(Route::Wait(name.to_owned(), condition, Duration::from_secs_f64(seconds)))
                 }
-                _ => Err(error_response(400, "timeout", "invalid timeout; expected 0 to 86400 seconds")),
+                _ => Err(error_response(
+                    400,
+                    ErrorCode::Timeout,
+                    "invalid timeout; expected 0 to 86400 seconds",
+                )),
             }
         }
         _ => {
             let message = "unknown path; use /, /metrics, /v1/status, /v1/why, /v1/node, /v1/nodes, /v1/events or /v1/wait";
-            Err(error_response(404, "unknown_path", message))
+            Err(error_response(404, ErrorCode::UnknownPath, message))
         }
     }
 }
@@ -86,7 +90,11 @@ fn metrics(request: &Request) -> Result<Option<Vec<MetricNames>>, Response> {
     let names: Option<Vec<MetricNames>> = names.map(MetricNames::named).collect();
     let known = MetricNames::WORDS.map(|(name, _)| name).join(", ");
     let names = names.ok_or_else(|| {
-        error_response(400, "unknown_names", &format!("invalid `names` parameter; expected any of {known}"))
+        error_response(
+            400,
+            ErrorCode::UnknownNames,
+            &format!("invalid `names` parameter; expected any of {known}"),
+        )
     })?;
     Ok(Some(names).filter(|names| !names.is_empty()))
 }

@@ -60,7 +60,7 @@ impl RaisedAlerts {
     /// Returns the alerts of an instance in the JSON form of conflicts.
     pub(super) fn conflicts(&self, instance: Identity, clock: WallClock) -> impl Iterator<Item = Conflict> {
         self.0.get(&instance).into_iter().flatten().map(move |RaisedAlert { condition, since }| Conflict {
-            kind: condition.kind.code().to_owned(),
+            kind: condition.kind.code().to_owned().into(),
             with: condition.peer.map(|peer| peer.to_string()).unwrap_or_default(),
             since: clock.at(*since),
             detail: condition.sentence.clone(),

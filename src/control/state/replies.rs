@@ -18,7 +18,7 @@ use super::node_report::node_report;
 use super::role_failures::RoleFailures;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
-    Change, ClusterStatus, ErrorBody, Explanation, Health, Instance, InstanceExplanation, Node,
+    Change, ClusterStatus, ErrorBody, ErrorCode, Explanation, Health, Instance, InstanceExplanation, Node,
     NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
     VirtualServer,
 };
@@ -238,7 +238,7 @@ impl StateCache {
         let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
         let suggestion = nearest(name, names.chain(self.virtual_servers.names())).map(ToOwned::to_owned);
         let message = format!("no instance, sync group, virtual server or VIP matches \"{name}\"");
-        ErrorBody::new("unknown_name", message, suggestion)
+        ErrorBody::new(ErrorCode::UnknownName, message, suggestion)
     }
 }
 

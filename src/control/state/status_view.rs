@@ -85,7 +85,7 @@ impl<'a> StatusView<'a> {
         let mut conflicts = Vec::new();
         for (since, conflict) in &self.status.conflicts {
             conflicts.push(Conflict {
-                kind: conflict.code().to_owned(),
+                kind: conflict.code().to_owned().into(),
                 with: conflict.peer(),
                 since: self.clock.at(*since),
                 detail: conflict.to_string(),

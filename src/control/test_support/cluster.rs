@@ -44,7 +44,7 @@ pub(crate) fn unknown_node() -> ClusterNode {
 
 pub(crate) fn warning(kind: &str, message: &str) -> ClusterFinding {
     ClusterFinding {
-        kind: kind.to_owned(),
+        kind: kind.to_owned().into(),
         severity: Verdict::Warning,
         subject: "web".to_owned(),
         message: message.to_owned(),

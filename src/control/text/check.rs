@@ -72,7 +72,11 @@ fn problems(health: &Health, vips: &[VipStatus]) -> Vec<String> {
 
     let mut entries = Vec::new();
     for problem in &listed {
-        entries.push(Entry { code: &problem.code, name: &problem.object.name, cause: &problem.cause });
+        entries.push(Entry {
+            code: problem.code.as_str(),
+            name: &problem.object.name,
+            cause: &problem.cause,
+        });
     }
     let first_warning =
         listed.partition_point(|problem| Verdict::from(problem.severity) == Verdict::Critical);
@@ -91,7 +95,7 @@ fn unlisted_outages<'a>(vips: &'a [VipStatus], listed: &[&Problem]) -> Vec<Entry
     let mut outages = Vec::new();
     for vip in vips {
         let code = vip.verdict.as_str();
-        if vip.severity == Verdict::Critical && listed.iter().all(|problem| problem.code != code) {
+        if vip.severity == Verdict::Critical && listed.iter().all(|problem| problem.code.as_str() != code) {
             outages.push(Entry { code, name: &vip.name, cause: &vip.message });
         }
     }

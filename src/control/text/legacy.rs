@@ -9,8 +9,8 @@ use chrono::Utc;
 use vrrpd_proto::health::{Code, ObjectKind, Severity};
 
 use crate::api::{
-    Health, Instance, InstanceState, Node, Problem, RealServerState, ReportedServiceState, Timestamp,
-    VirtualServer,
+    ConflictKind, Health, Instance, InstanceState, Node, Problem, RealServerState, ReportedServiceState,
+    Timestamp, VirtualServer,
 };
 
 /// Returns the health that the daemon reported, or else derives it.
@@ -71,10 +71,10 @@ pub(super) fn instance_problems(instance: &Instance) -> Vec<Problem> {
         add(Code::LeaseMissing, false, lease.since, &lease.detail);
     }
     for conflict in &instance.conflicts {
-        let code = match &*conflict.kind {
-            "second_master" => Code::SplitBrain,
-            "address_claimed" => Code::DuplicateAddress,
-            "foreign_router" => Code::VridMismatch,
+        let code = match conflict.kind {
+            ConflictKind::SecondMaster => Code::SplitBrain,
+            ConflictKind::AddressClaimed => Code::DuplicateAddress,
+            ConflictKind::ForeignRouter => Code::VridMismatch,
             _ => Code::ConfigMismatch,
         };
         add(code, true, conflict.since, &conflict.detail);

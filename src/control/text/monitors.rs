@@ -38,7 +38,7 @@ pub(super) fn without_causes(monitors: &Monitors, diagnosis: &Diagnosis<'_>) -> 
     let mut rest = monitors.clone();
     for cause in &diagnosis.causes {
         let name = &cause.problem().object.name;
-        match Code::from_name(&cause.problem().code) {
+        match cause.problem().code.known() {
             Some(Code::CheckFailed) => rest.checks.retain(|check| check.name != *name),
             Some(Code::TrackFileFailed) => rest.track_files.retain(|file| file.name != *name),
             Some(Code::TrackProcessFailed) => rest.track_processes.retain(|process| process.name != *name),

@@ -79,5 +79,5 @@ pub(super) fn subject(problem: &Problem) -> String {
 
 /// Returns the type of the problem's object in words.
 fn kind(problem: &Problem) -> String {
-    problem.object.kind.replace("bfd", "BFD").replace('_', " ")
+    problem.object.kind.as_str().replace("bfd", "BFD").replace('_', " ")
 }

@@ -64,7 +64,7 @@ fn views(cache: &StateCache) -> [String; 6] {
 }
 
 fn codes(node: &Node) -> Vec<&str> {
-    node.health.iter().flat_map(|health| &health.problems).map(|problem| &*problem.code).collect()
+    node.health.iter().flat_map(|health| &health.problems).map(|problem| problem.code.as_str()).collect()
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn card(out: &mut Html, cause: &RootCause<'_>, now: DateTime<Utc>) {
     let tone = Tone::of_verdict(verdict);
     out.element("<li class=\"", class(tone), "\"><h3>");
     badge(out, tone, verdict.label());
-    let title = Code::from_name(&problem.code).map_or("Problem", Code::title);
+    let title = problem.code.known().map_or("Problem", Code::title);
     out.element(" <span>", title, ": ");
     out.element("", &problem.object.name, "</span></h3>");
     out.element("<p>", &problem.cause, "</p>");
@@ -111,7 +111,7 @@ fn card(out: &mut Html, cause: &RootCause<'_>, now: DateTime<Utc>) {
         out.element(" &middot; <code>", consequence.code, "</code></p>");
     }
 
-    out.element("<small><code>", &problem.code, "</code> &middot; since ");
+    out.element("<small><code>", problem.code.as_str(), "</code> &middot; since ");
     out.text(&format!("{} ({} ago)", problem.since.local(TIME_FORMAT), duration(now - problem.since.0)));
     if let Some(names) = cause.affected() {
         out.element(" &middot; affects ", names, "");
