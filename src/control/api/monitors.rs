@@ -29,7 +29,7 @@ pub struct Check {
     /// The probes that run instead of a script, such as `tcp 127.0.0.1:80`. Omitted for a script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<String>,
-    /// Whether the check passes, or why it has no result.
+    /// The state of the check. `pending` means that it has no result yet, and `unused` that no instance tracks it.
     pub state: CheckState,
     /// Whether the state affects the instances. Some scripts take effect only after their first success.
     pub in_effect: bool,

@@ -63,7 +63,8 @@ pub struct SorryServer {
 pub struct RealServer {
     /// IP address and port.
     pub address: String,
-    /// The state of the real server.
+    /// The state of the real server. `inhibited` means down, but in the IPVS table with weight 0. `missing` means
+    /// unexpectedly absent from the IPVS table.
     pub state: RealServerState,
     /// When the real server last started or stopped receiving traffic.
     pub since: Timestamp,
@@ -118,7 +119,8 @@ pub struct CheckResult {
     /// Whether the health check has yet to succeed for the first time. Until then its failures are ignored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
-    /// The latest result of the health check.
+    /// The latest result. `unknown` means that a local error prevented the check, and `waiting` that there is no
+    /// result yet.
     pub result: CheckOutcome,
     /// When the health check produced its latest result.
     pub at: Option<Timestamp>,

@@ -2,19 +2,18 @@
 
 use vrrpd_proto::health::Code;
 
-use super::source::codes;
+use super::source::{api_codes, codes};
 use super::template::{Template, spell_out};
 use crate::docs::markdown::wrap;
 
 /// The lists of the page: the group in the template, and the file, type and method that define the codes.
-const LISTS: [(&str, &str, &str, &str); 7] = [
+const LISTS: [(&str, &str, &str, &str); 6] = [
     ("object", "src/proto/health/problem.rs", "ObjectKind", "as_str"),
     ("instance", "src/proto/vrrp/reason.rs", "Reason", "code"),
     ("server", "src/proto/balancer/history.rs", "Cause", "as_str"),
     ("bfd", "src/proto/bfd/drops.rs", "DropReason", "code"),
     ("bfd", "src/sys/kernel/bfd_socket/scope.rs", "ScopeError", "code"),
     ("verdict", "src/control/api/vip.rs", "VipVerdict", "as_str"),
-    ("finding", "src/control/nodes/finding.rs", "FindingKind", "as_str"),
 ];
 
 pub(crate) fn page() -> String {
@@ -29,5 +28,6 @@ pub(crate) fn page() -> String {
     for (group, file, owner, method) in LISTS {
         page.list(group, codes(file, owner, method));
     }
+    page.list("finding", api_codes("ReportedFindingKind"));
     page.finish()
 }

@@ -1,14 +1,11 @@
 //! Generates `docs/reference/json.md` from the routes and serde types of the HTTP API, and `json.md`.
 
-use std::collections::BTreeSet;
-
 use syn::{Fields, Item};
 
 use super::schema::{self, Direction, Schema};
-use super::source::{self, Literal};
+use super::source;
 use super::template::Template;
 use crate::docs::markdown::{item, wrap};
-use crate::docs::repository;
 
 const TEMPLATE: &str = include_str!("json.md");
 
@@ -28,7 +25,7 @@ pub(crate) fn page() -> String {
     for route in routes() {
         page.fill(&format!("route {route}"), item);
     }
-    page.list("error", error_codes());
+    page.list("error", source::api_codes("ErrorCode"));
     page.fill("commands", |_| commands(&schema));
     page.finish()
 }
@@ -40,17 +37,6 @@ fn routes() -> Vec<String> {
         _ => None,
     });
     variants.flatten().map(|variant| variant.ident.to_string()).collect()
-}
-
-/// Returns the codes of error responses. In the source, each follows its HTTP status.
-fn error_codes() -> BTreeSet<String> {
-    let follows_status = |before: &str| {
-        let status = before.rsplit('(').next().and_then(|last| last.strip_suffix(',')?.parse::<u16>().ok());
-        status.is_some_and(|status| status >= 400)
-    };
-    let literals = repository::product_sources("src/control/server").into_iter().flat_map(source::literals);
-    let is_code = |one: &Literal| follows_status(&one.before) && !one.text.contains(' ');
-    literals.filter(is_code).map(|one| one.text).collect()
 }
 
 fn commands(schema: &Schema) -> String {

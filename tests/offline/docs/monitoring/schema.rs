@@ -1,6 +1,6 @@
 //! Describes the JSON form of the API's serde types, from their definitions and doc comments.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Field, Fields, GenericArgument, Item, ItemEnum, Meta, PathArguments, Token, Type};
@@ -38,13 +38,23 @@ pub(super) enum Direction {
 pub(super) struct Schema {
     pub(super) structs: BTreeMap<String, Fields>,
     pub(super) enums: BTreeMap<String, ItemEnum>,
+    /// The values of each enum for a state.
+    states: BTreeMap<String, Vec<String>>,
+    /// The enums for codes and kinds, whose values have their own lists in the manual.
+    codes: BTreeSet<String>,
     /// The heading of the section that describes each struct.
     pub(super) titles: BTreeMap<String, String>,
 }
 
 impl Schema {
     pub(super) fn read() -> Self {
-        let mut schema = Self { structs: BTreeMap::new(), enums: BTreeMap::new(), titles: BTreeMap::new() };
+        let mut schema = Self {
+            structs: BTreeMap::new(),
+            enums: BTreeMap::new(),
+            states: source::open_enums("src/control/api/states.rs"),
+            codes: source::open_enums("src/control/api/codes.rs").into_keys().collect(),
+            titles: BTreeMap::new(),
+        };
         for item in repository::product_sources("src/control/api").iter().flat_map(source::items) {
             match item {
                 Item::Struct(one) if is_serializable(&one.attrs) => {
@@ -100,7 +110,11 @@ impl Schema {
         match (name.as_str(), inner) {
             ("Option" | "Box", Some(inner)) => self.describe(inner),
             ("Vec", Some(inner)) => format!("array of {}", self.describe(inner)),
-            ("String" | "IpAddr" | "SocketAddr", _) => "string".to_owned(),
+            ("String" | "IpAddr" | "SocketAddr" | "ProblemCode", _) => "string".to_owned(),
+            _ if self.codes.contains(&name) => "string".to_owned(),
+            _ if self.states.contains_key(&name) => {
+                either(self.states[&name].iter().map(|state| format!("`\"{state}\"`")))
+            }
             ("u8" | "u32" | "u64" | "usize" | "i32" | "i64", _) => "integer".to_owned(),
             ("f64", _) => "number".to_owned(),
             ("bool", _) => "boolean".to_owned(),

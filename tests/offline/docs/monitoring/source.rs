@@ -1,9 +1,10 @@
 //! Reads names from the Rust source, where the libraries export no list of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use syn::{Expr, ExprLit, ImplItem, Item, Lit, Stmt};
+use syn::parse::{Parse, ParseStream};
+use syn::{Attribute, Expr, ExprLit, Ident, ImplItem, Item, Lit, Stmt, Token, Variant};
 
 use crate::docs::repository::read;
 
@@ -51,6 +52,32 @@ pub(super) fn codes(file: &str, owner: &str, method: &str) -> BTreeSet<String> {
         panic!("{file} has no {owner}::{method} that consists of a match");
     };
     choice.arms.iter().map(|arm| string(&arm.body)).collect()
+}
+
+/// Returns the JSON names of the variants of each enum that `open_enum!` defines in a file.
+pub(super) fn open_enums(file: &str) -> BTreeMap<String, Vec<String>> {
+    let mut enums = BTreeMap::new();
+    for item in items(file) {
+        let Item::Macro(call) = item else { continue };
+        let (name, variants) = call.mac.parse_body_with(parse_open_enum).unwrap();
+        let names = variants.iter().map(|variant| string(&variant.discriminant.as_ref().unwrap().1));
+        enums.insert(name.to_string(), names.collect());
+    }
+    enums
+}
+
+fn parse_open_enum(input: ParseStream<'_>) -> syn::Result<(Ident, Vec<Variant>)> {
+    input.call(Attribute::parse_outer)?;
+    let name = input.parse()?;
+    let body;
+    syn::braced!(body in input);
+    let variants = body.parse_terminated(Variant::parse, Token![,])?;
+    Ok((name, variants.into_iter().collect()))
+}
+
+/// Returns the names that the enum `name` of `src/control/api/codes.rs` has in JSON.
+pub(super) fn api_codes(name: &str) -> BTreeSet<String> {
+    open_enums("src/control/api/codes.rs")[name].iter().cloned().collect()
 }
 
 /// Returns the value of a string literal.
