@@ -41,7 +41,8 @@ impl Excerpt {
         let misspelled = self.line.get(self.span.clone()).filter(|_| meant.is_some_and(takes_command));
         let arguments =
             command_arguments_start(&self.line, |word| takes_command(word) || Some(word) == misspelled);
-        let expects_url = self.line.split(is_blank).any(|word| matches!(word, "probe" | "path"));
+        let expects_url =
+            self.line.split(is_blank).any(|word| matches!(word, "probe" | "client_probe" | "path"));
         let excerpt = Self { line: mask(&self.line, expects_url), span: self.span.clone() };
         match arguments {
             Some(start) => excerpt.hidden_from(start),

@@ -109,7 +109,7 @@ impl ProblemKind {
             Self::TlsFile { .. } => "tls-file",
             Self::SyncGroup { .. } => "sync-group",
             Self::Takeover { .. } => "takeover",
-            Self::Probe { .. } => "probe",
+            Self::Probe { .. } | Self::ClientProbe { .. } => "probe",
             Self::NoEffectYet { .. } => "no-effect-yet",
             Self::Refused { .. } => "not-supported-yet",
         }

@@ -432,6 +432,14 @@ pub enum ProblemKind {
         /// A valid text that resembles the invalid one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
+    /// A `client_probe` line is invalid.
+    #[error("invalid `client_probe`, so the line is ignored: {error}")]
+    ClientProbe {
+        /// What is wrong with the line.
+        error: InvalidProbe,
+        /// A valid text that resembles the invalid one, for a "did you mean" hint.
+        suggestion: Option<String>,
+    },
     /// A `probe` line is invalid.
     #[error("invalid `probe`, so the configuration is rejected: {error}")]
     Probe {
@@ -538,6 +546,7 @@ impl ProblemKind {
             | Self::Undefined { .. }
             | Self::Adjusted { .. }
             | Self::SyncGroup { .. }
+            | Self::ClientProbe { .. }
             | Self::Script { .. } => Consequence::Reported(Class::General),
         }
     }
@@ -568,6 +577,7 @@ impl ProblemKind {
             Self::Undefined { suggestion, .. }
             | Self::Takeover { suggestion, .. }
             | Self::NodeAddress { suggestion, .. }
+            | Self::ClientProbe { suggestion, .. }
             | Self::Probe { suggestion, .. } => suggestion.clone(),
             _ => None,
         }

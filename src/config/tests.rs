@@ -430,6 +430,23 @@ pub(super) fn on_fake_host(text: &str) -> (Reading, String) {
 }
 
 #[test]
+fn an_instance_whose_vips_were_all_rejected_is_listed() {
+    for (lines, is_listed) in [
+        ("virtual_ipaddress {\n192.0.2.100/24 label eth0:web-frontend\n}", true),
+        ("virtual_ipaddress {\n192.0.2.300/24\n}", true),
+        ("virtual_ipadress {\n192.0.2.100/24\n}", true),
+        ("virtual_ipaddress_excluded {\n192.0.2\n}", true),
+        ("virtual_ipaddress {\n192.0.2.300/24\n192.0.2.100/24\n}", false),
+        ("virtual_ipaddress {\n}", false),
+        ("priorty 5", false),
+    ] {
+        let text = format!("vrrp_instance web {{\ninterface eth0\nvirtual_router_id 51\n{lines}\n}}\n");
+        let model = on_fake_host(&text).0.for_start().unwrap();
+        assert_eq!(model.instances_with_rejected_vips.contains("web"), is_listed, "{lines}");
+    }
+}
+
+#[test]
 fn a_missing_interface_is_fatal_without_dynamic_interfaces() {
     let text = VALID.replace("eth0", "eth7").replace("@@", "");
     let (reading, problems) = on_fake_host(&text);

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{
-    HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Route, Rule, UnicastPeer, VirtualAddress,
+    HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Probe, Route, Rule, UnicastPeer,
+    VirtualAddress,
 };
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
@@ -102,6 +103,9 @@ pub(crate) struct InstanceDraft {
     pub(crate) promote_secondaries: Option<Position>,
     pub(crate) reset_connections: bool,
     pub(crate) fast_handover: Option<bool>,
+    pub(crate) client_probes: Vec<Probe>,
+    /// Whether the block lists any VIP, even on a line that was rejected.
+    pub(crate) lists_vips: bool,
     pub(crate) vmac_xmit_base: Option<Position>,
     /// `timer_expired_backup`: the highest priority among the other routers.
     pub(crate) timer_expired_backup: Option<Located<Priority>>,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{DynamicInterfaces, Linkbeat, UpDownDelay};
+use vrrpd_model::text::nearest;
 use vrrpd_model::units::IfName;
 
 use super::bfd_instance::BFD_INSTANCE;
@@ -204,7 +205,19 @@ fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context
     let mut instance = InstanceDraft::new(name);
     VRRP_INSTANCE.parse(statement, &mut instance, context);
     instance.finish_block();
+    instance.lists_vips = instance.vips().next().is_some() || statement.children().iter().any(is_vip_list);
     draft.instances.push(instance);
+}
+
+/// Whether a statement of an instance is a list of VIPs that is not empty, or one with a misspelled keyword.
+fn is_vip_list(statement: &Statement) -> bool {
+    const KEYWORDS: [&str; 2] = ["virtual_ipaddress", "virtual_ipaddress_excluded"];
+    let keyword = statement.keyword();
+    if VRRP_INSTANCE.contains(keyword) {
+        KEYWORDS.contains(&keyword) && !statement.children().is_empty()
+    } else {
+        nearest(keyword, KEYWORDS).is_some()
+    }
 }
 
 fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {

@@ -10,7 +10,7 @@ use super::auth_hmac::AUTH_HMAC;
 use super::line::{I32, Line, LineResult, U32, expected, number, plain_address};
 use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
-use super::{address, route, rule, track, unicast_peer, vmac};
+use super::{address, probe, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
 use crate::impact::Impact;
 use crate::omitted_scripts::Tracker;
@@ -127,6 +127,8 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         // vrrpd extensions.
         Row::boolean("reset_connections", |d, yes| d.reset_connections = yes),
         Row::boolean("fast_handover", |d, yes| d.fast_handover = Some(yes)),
+        // Free text only follows a URL, and `Disclosure` hides the values of every line that has one.
+        Row::words("client_probe", probe::USAGE, probe::parse_client_probe).quotable().bare_is_allowed(),
         Row::entries(
             "virtual_routes",
             "{ <prefix> [via <address>] [dev <interface>] ... }",

@@ -85,6 +85,22 @@ pub static ALL: &[Lint] = &[
         remedy: "Remove `old_unicast_checksum` from all nodes, unless a peer runs keepalived 1.3.6 or older.",
     },
     Lint {
+        code: "client-probe-not-of-vip",
+        title: "a client probe does not probe a VIP of its instance",
+        why: "vrrpd reports the result as the state of the instance's VIPs. A probe of another address can pass while \
+              no client is served, and fail while all are. A probe of this node's own address never runs.",
+        example: "vrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } client_probe tcp 10.0.0.1:80 ... }",
+        remedy: "Probe one of the instance's VIPs.",
+    },
+    Lint {
+        code: "client-probe-of-virtual-server",
+        title: "a client probe cannot reach the master",
+        why: "The backup has the same virtual server as the master. Its own IPVS table would take the probe's \
+              connection, so vrrpd does not run the probe.",
+        example: "vrrp_instance web { client_probe tcp 10.0.0.100:80 ... }\nvirtual_server 10.0.0.100 80 { ... }",
+        remedy: "Monitor the virtual server from another host. A `ping` probe still shows whether the VIP is reachable.",
+    },
+    Lint {
         code: "equal-priority",
         title: "two nodes have the highest priority",
         why: "The nodes' IP addresses and their start order decide which one is MASTER. Two nodes with priority \

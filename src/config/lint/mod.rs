@@ -3,6 +3,7 @@
 
 mod bfd;
 mod catalog;
+mod client_probes;
 mod cluster;
 #[cfg(test)]
 mod cluster_tests;
@@ -67,6 +68,7 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     scripts::lint(model, &mut found);
     found.extend(script_user::lint(model));
     probes::lint(model, &mut found);
+    client_probes::lint(model, &mut found);
     instances::lint(model, &mut found);
     vips::lint(model, &mut found);
     servers::lint(model, &mut found);

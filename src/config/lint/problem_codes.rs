@@ -212,9 +212,10 @@ pub static READING: &[Lint] = &[
     },
     Lint {
         code: "probe",
-        title: "a `probe` line is invalid",
+        title: "a `probe` or `client_probe` line is invalid",
         why: "Without its probe, a check would keep the VIP on a node whose service is down. The daemon therefore \
-              does not start, and a reload is rejected.",
+              does not start, and a reload is rejected. An invalid `client_probe` also rejects a reload, but is ignored \
+              at a start.",
         example: "vrrp_script chk {\n    probe tcp 127.0.0.1\n}",
         remedy: "Write `tcp ADDRESS:PORT`, `http://ADDRESS[:PORT]/PATH`, `https://ADDRESS[:PORT]/PATH`, \
               `dns ADDRESS[:PORT] NAME [TYPE]` or `ping ADDRESS... [dev INTERFACE]`. An address is numeric or \

@@ -141,6 +141,18 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             probe("tcp localhost:80").replace("script /bin/true", ""),
             probe("tcp localhost:80"),
         ),
+        (
+            "client-probe-not-of-vip",
+            instance("a", 1, &format!("{VIP}\n client_probe tcp localhost:80")),
+            instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80")),
+        ),
+        (
+            "client-probe-of-virtual-server",
+            server("10.0.0.100", "delay_loop 6")
+                .replace(VIP, &format!("{VIP}\n client_probe http://10.0.0.100/")),
+            server("10.0.0.100", "delay_loop 6")
+                .replace(VIP, &format!("{VIP}\n client_probe tcp 10.0.0.100:22")),
+        ),
         ("probe-of-own-vip", probe("http://10.0.0.100/"), probe("http://10.0.0.1/")),
         (
             "probe-of-own-vip",

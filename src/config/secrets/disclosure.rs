@@ -107,19 +107,9 @@ fn may_quote(kind: &ProblemKind, source: &Source<'_>) -> bool {
     match kind {
         // The password may have been written in place of a file name.
         ProblemKind::TlsFile(_) => false,
-        // The word may be a URL with a misspelled or missing scheme.
-        ProblemKind::Probe { error: InvalidProbe::UnknownKind(_), .. } => false,
-        // These quote no path, query or credentials of the URL.
-        ProblemKind::Probe {
-            error:
-                InvalidProbe::HostNameInUrl(_)
-                | InvalidProbe::Credentials
-                | InvalidProbe::Path
-                | InvalidProbe::Status(_)
-                | InvalidProbe::CaFile { .. },
-            suggestion: None,
-        } => true,
-        ProblemKind::Probe { error: InvalidProbe::UnknownOption(_), suggestion: Some(_) } => true,
+        ProblemKind::Probe { error, suggestion } | ProblemKind::ClientProbe { error, suggestion } => {
+            may_quote_probe(error, suggestion.is_some(), source)
+        }
         // A word that resembles a keyword, or the name of an agent's parameter, is no value.
         ProblemKind::UnknownKeyword { suggestion: Some(_), .. } | ProblemKind::Misplaced { .. } => {
             !source.is_secret
@@ -128,6 +118,25 @@ fn may_quote(kind: &ProblemKind, source: &Source<'_>) -> bool {
         ProblemKind::UnknownKeyword { .. } | ProblemKind::Undefined { suggestion: None, .. } => {
             source.has_public_values() && !source.looks_like_command()
         }
+        _ => source.has_public_values(),
+    }
+}
+
+fn may_quote_probe(error: &InvalidProbe, has_suggestion: bool, source: &Source<'_>) -> bool {
+    match error {
+        // The word may be a URL with a misspelled or missing scheme.
+        InvalidProbe::UnknownKind(_) => false,
+        // These quote no path, query or credentials of the URL.
+        InvalidProbe::HostNameInUrl(_)
+        | InvalidProbe::Credentials
+        | InvalidProbe::Path
+        | InvalidProbe::Status(_)
+        | InvalidProbe::CaFile { .. }
+            if !has_suggestion =>
+        {
+            true
+        }
+        InvalidProbe::UnknownOption(_) if has_suggestion => true,
         _ => source.has_public_values(),
     }
 }

@@ -1,9 +1,10 @@
 //! Runs the validation steps in order and assembles the model.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
+use vrrpd_model::config::{AnnounceLimits, ClientProbe, DynamicInterfaces, Model, VrrpInstance};
 use vrrpd_model::units::IfName;
 
 use super::global_scripts::ConfiguredBlocks;
@@ -63,7 +64,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     check_track_groups(&track_groups, &instances, context);
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
     let polled = polled_interfaces(&instances, all_polled);
-    let mut instances = complete_instances(instances, &usable_scripts, &global, context);
+    let client_probes = take_client_probes(&mut instances);
+    let CompletedInstances { mut instances, with_rejected_vips } =
+        complete_instances(instances, &usable_scripts, &global, context);
 
     sync_daemon::complete(&mut global, sync_interfaces, instances.iter().map(Arc::as_ref), context);
     let statics = statics::complete(statics, &track_groups, &mut instances);
@@ -125,6 +128,8 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         linkbeats,
         announce_limits,
         instances,
+        client_probes,
+        instances_with_rejected_vips: with_rejected_vips,
         sync_groups,
         takeovers,
         statics,
@@ -167,13 +172,29 @@ fn polled_interfaces(instances: &[InstanceDraft], all_polled: bool) -> Vec<IfNam
     polled
 }
 
+fn take_client_probes(instances: &mut [InstanceDraft]) -> Vec<ClientProbe> {
+    let mut client_probes = Vec::new();
+    for draft in instances.iter_mut().filter(|draft| !draft.client_probes.is_empty()) {
+        let probes = std::mem::take(&mut draft.client_probes);
+        client_probes.push(ClientProbe { instance: draft.name.value.clone(), probes });
+    }
+    client_probes
+}
+
+struct CompletedInstances {
+    instances: Vec<Arc<VrrpInstance>>,
+    /// See [`Model::instances_with_rejected_vips`].
+    with_rejected_vips: BTreeSet<String>,
+}
+
 /// Validates the instances, first individually and then against each other.
 fn complete_instances(
     drafts: Vec<InstanceDraft>,
     usable_scripts: &FxHashSet<&str>,
     global: &GlobalDraft,
     context: &mut Context<'_>,
-) -> Vec<Arc<VrrpInstance>> {
+) -> CompletedInstances {
+    let mut with_rejected_vips = BTreeSet::new();
     let mut instances = Vec::with_capacity(drafts.len());
     let mut positions = Vec::with_capacity(drafts.len());
     for mut draft in ShrinkingDrain(drafts) {
@@ -181,7 +202,11 @@ fn complete_instances(
         scripts::remove_unusable(&mut draft.tracks.scripts, usable_scripts, tracker, context);
 
         let position = draft.name.position;
+        let lists_vips = draft.lists_vips;
         if let Some(instance) = instance::complete(draft, global, context) {
+            if lists_vips && instance.all_addresses().next().is_none() {
+                with_rejected_vips.insert(instance.name.clone());
+            }
             instances.push(Arc::new(instance));
             positions.push(position);
         }
@@ -191,7 +216,10 @@ fn complete_instances(
     positions.reverse();
 
     instance::name_all(&mut instances, context);
-    remove_conflicts(instances, &positions, global, context)
+    CompletedInstances {
+        instances: remove_conflicts(instances, &positions, global, context),
+        with_rejected_vips,
+    }
 }
 
 /// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,

@@ -122,6 +122,13 @@ impl GlobalDefs {
         if self.has_fast_handover { Self::MAX_HANDOVER_AT_STOP } else { Duration::ZERO }
     }
 
+    /// Whether the rules that drop packets to the VIPs without accept mode also drop those for virtual servers.
+    pub fn filters_before_ipvs(&self) -> bool {
+        /// The lowest priority of the hooks that IPVS has in the input path.
+        const IPVS_PRIORITY: i32 = 98;
+        self.firewall.priority < IPVS_PRIORITY && self.place.net_namespace_ipvs.is_none()
+    }
+
     /// Whether the process that serves status requests must run permanently, because D-Bus or SNMP is enabled
     /// and their clients expect unsolicited events, or because it polls the other nodes.
     pub fn always_answers(&self) -> bool {

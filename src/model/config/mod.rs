@@ -8,6 +8,7 @@ mod announce_limits;
 mod authentication;
 mod balancing;
 mod bfd;
+mod client_probe;
 mod dump_options;
 mod fence;
 mod global_defs;
@@ -36,6 +37,7 @@ pub use balancing::{
     Balancing, ConnectionTimeouts, FirewallMarks, Given, SyncDaemon, TableAtStop, TlsClient,
 };
 pub use bfd::BfdInstance;
+pub use client_probe::ClientProbe;
 pub use dump_options::{DumpOptions, JsonVersion};
 pub use fence::{FenceAction, FenceNode, Fences};
 pub use global_defs::{

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks, Route, Rule,
-    SyncGroup, Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup,
-    VrrpInstance, VrrpScript, VrrpTakeover,
+    AnnounceLimits, BfdInstance, ClientProbe, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks,
+    Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer,
+    VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
 };
 use crate::units::IfName;
 
@@ -48,6 +48,11 @@ pub struct Model {
     pub announce_limits: AnnounceLimits,
     /// `vrrp_instance` blocks, in file order. Names are unique. The running instances share these values.
     pub instances: Vec<Arc<VrrpInstance>>,
+    /// The `client_probe` lines of the instances that have any, in file order. They are listed here, so that an edit
+    /// does not reconfigure the instance.
+    pub client_probes: Vec<ClientProbe>,
+    /// The names of the instances that list VIPs but have none, because all those lines were rejected.
+    pub instances_with_rejected_vips: BTreeSet<String>,
     /// `vrrp_sync_group` blocks that have members, in file order.
     pub sync_groups: Vec<SyncGroup>,
     /// `vrrp_takeover` blocks with their services, in file order; names are unique.
@@ -70,6 +75,19 @@ pub struct Model {
 }
 
 impl Model {
+    /// Whether the verdicts on the VIPs are evaluated periodically, so that they can raise alerts. That keeps the control
+    /// process running, and therefore needs one of vrrpd's own keywords.
+    pub fn monitors_verdicts(&self) -> bool {
+        !self.global.nodes.is_empty()
+            || !self.client_probes.is_empty()
+            || self.instances.iter().any(|instance| instance.notify.alert.is_some())
+    }
+
+    /// Whether the control process must run even while it has no client.
+    pub fn always_needs_control_process(&self) -> bool {
+        self.global.always_answers() || self.monitors_verdicts()
+    }
+
     /// Clears [`VrrpScript::unproven`] for the scripts in `proven`, which have succeeded before, so that
     /// their failures take effect immediately.
     pub fn trust(&mut self, proven: &[Test]) {

@@ -89,6 +89,16 @@ pub struct PingProbe {
 }
 
 impl Probe {
+    /// Returns the destination and port, which a `ping` probe lacks.
+    pub fn endpoint(&self) -> Option<&ProbeEndpoint> {
+        match self {
+            Self::Tcp(endpoint)
+            | Self::Http(HttpProbe { endpoint, .. })
+            | Self::Dns(DnsProbe { endpoint, .. }) => Some(endpoint),
+            Self::Ping(_) => None,
+        }
+    }
+
     /// Returns the destinations of the probe.
     pub fn hosts(&self) -> &[ProbeHost] {
         match self {

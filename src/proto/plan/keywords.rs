@@ -159,10 +159,11 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     let top_level = differing!(Model, old, new, {
         link_delays: "interface_up_down_delays", linkbeats: "linkbeat_interfaces", announce_limits: "garp_group",
         bfd_interfaces: "interfaces of BFD sessions", allowed_lints: "`vrrpd: allow` comments",
-        role_checks: "selects_role"
+        role_checks: "selects_role", client_probes: "client_probe"
     } except {
         global, scripts, omitted_scripts, formerly_ignored_checks, checks_without_script, track_files, track_processes,
-        instances, sync_groups, takeovers, statics, bfd_instances, virtual_server_groups, virtual_servers
+        instances, sync_groups, takeovers, statics, bfd_instances, virtual_server_groups, virtual_servers,
+        instances_with_rejected_vips
     });
     let global = differing!(GlobalDefs, &old.global, new.global, {
         router_id: "router_id", dynamic_interfaces: "dynamic_interfaces", script_user: "script_user",

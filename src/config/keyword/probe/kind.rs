@@ -13,6 +13,16 @@ use crate::text::is_blank;
 
 /// Parses a `probe` line.
 pub(in crate::keyword) fn parse(line: &mut Line<'_, '_>) -> Result<Probe, Rejected> {
+    let probe = parse_arguments(line)?;
+    let position = line.first()?.position;
+    for interface in probe.interfaces() {
+        line.context.check_interface(interface, position);
+    }
+    Ok(probe)
+}
+
+/// Parses the arguments of a `probe` or `client_probe` line, without looking up the interfaces that they name.
+pub(super) fn parse_arguments(line: &mut Line<'_, '_>) -> Result<Probe, Rejected> {
     cut_value::check_line(line.all(), line.context);
     let mut arguments = Arguments::of(line)?;
     let kind = arguments.required("`tcp`, `dns`, `ping` or a URL")?;
@@ -27,9 +37,6 @@ pub(in crate::keyword) fn parse(line: &mut Line<'_, '_>) -> Result<Probe, Reject
         }
     };
     arguments.finish()?;
-    for interface in probe.interfaces() {
-        line.context.check_interface(interface, kind.position);
-    }
     Ok(probe)
 }
 

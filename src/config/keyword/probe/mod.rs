@@ -4,6 +4,7 @@
 //! whose service is down.
 
 mod arguments;
+mod client;
 mod dns;
 mod endpoint;
 mod http;
@@ -12,6 +13,7 @@ mod ping;
 #[cfg(test)]
 mod tests;
 
+pub(super) use self::client::parse as parse_client_probe;
 pub(super) use self::kind::parse;
 
 /// The syntax of the line, for the documentation.

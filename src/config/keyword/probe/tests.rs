@@ -270,3 +270,41 @@ fn a_ca_file_must_contain_a_certificate() {
     let model = on_this_host().for_start().unwrap();
     assert_eq!(model.scripts[0].probes()[0].line(), format!("https://127.0.0.1/ ca_file {}", ca.display()));
 }
+
+#[test]
+fn a_client_probe_has_the_arguments_of_a_probe() {
+    let (reading, problems) =
+        on_fake_host(&VALID.replace("@@", "client_probe tcp 192.0.2.1:80\nclient_probe ping ::1"));
+    assert_eq!(problems, "");
+    let model = reading.for_start().unwrap();
+    let [client_probe] = &model.client_probes[..] else { panic!("{:?}", model.client_probes) };
+    assert_eq!(client_probe.instance, "VI_1");
+    assert_eq!(Probe::summary(&client_probe.probes), "probe tcp 192.0.2.1:80; probe ping ::1");
+}
+
+#[test]
+fn an_invalid_client_probe_fails_the_check_and_is_ignored_at_a_start() {
+    let mistakes =
+        MISTAKES.iter().map(|(arguments, ..)| *arguments).filter(|arguments| !arguments.contains('{'));
+    for arguments in mistakes.chain(["ping 192.0.2.1 dev absent0", "tcp [fe80::1%absent0]:80"]) {
+        let (reading, printed) =
+            on_fake_host(&VALID.replace("@@", &format!("@vrrpd client_probe {arguments}")));
+        assert!(
+            reading.diagnostics().any(|one| one.fails_check() && one.is_harmful()),
+            "{arguments}: {printed}"
+        );
+        let model = reading.for_start().unwrap_or_else(|_| panic!("{arguments}: {printed}"));
+        assert!(model.client_probes.is_empty() && model.instances.len() == 1, "{arguments}");
+    }
+}
+
+#[test]
+fn the_error_of_a_client_probe_does_not_publish_the_query() {
+    for arguments in
+        ["http://192.0.2.1/?k=hunter2 bogus", "htp://192.0.2.1/?k=hunter2", "192.0.2.1/?k=hunter2"]
+    {
+        let (reading, _) = on_fake_host(&VALID.replace("@@", &format!("client_probe {arguments}")));
+        let messages: Vec<String> = reading.diagnostics().map(|one| one.public_message()).collect();
+        assert!(!messages.is_empty() && !messages.concat().contains("hunter2"), "{messages:?}");
+    }
+}

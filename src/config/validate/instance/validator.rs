@@ -138,6 +138,8 @@ impl InstanceValidator<'_, '_> {
             vmac_xmit_base: _,
             timer_expired_backup: _,
             sync_interface: _,
+            client_probes: _,
+            lists_vips: _,
         } = draft;
         let TrackDrafts { interfaces, scripts, files, processes, bfds } = tracks;
         Some(VrrpInstance {

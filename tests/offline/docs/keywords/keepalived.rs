@@ -56,6 +56,7 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("global_defs", "set_supplementary_groups"),
         ("global_defs", "warn_on_notify_failure"),
         ("virtual_server/real_server/SSL_GET", "sni_name"),
+        ("vrrp_instance", "client_probe"),
         ("vrrp_instance", "fast_handover"),
         ("vrrp_instance", "notify_alert"),
         ("vrrp_instance", "reset_connections"),

@@ -1,0 +1,35 @@
+//! The `client_probe` line of a `vrrp_instance`.
+//!
+//! It has the arguments of `probe`, but an invalid line is only ignored, because monitoring must not stop the daemon.
+
+use super::kind::parse_arguments;
+use crate::draft::InstanceDraft;
+use crate::keyword::line::{Line, LineResult, Rejected};
+use crate::problem_kind::ProblemKind;
+
+pub(in crate::keyword) fn parse(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
+    let probe = parse_arguments(line).map_err(not_fatal)?;
+    let position = line.first()?.position;
+    for interface in probe.interfaces() {
+        if !line.context.accepts_interface(interface, position) {
+            let what = format!("names the interface {interface}, which does not exist; the line is ignored");
+            return Err(line.ignored(position, what));
+        }
+    }
+    draft.client_probes.push(probe);
+    Ok(())
+}
+
+fn not_fatal(rejected: Rejected) -> Rejected {
+    let problem = match rejected.problem {
+        ProblemKind::Probe { error, suggestion } => {
+            let suggestion = suggestion.map(|text| match text.strip_prefix("probe ") {
+                Some(arguments) => format!("client_probe {arguments}"),
+                None => text,
+            });
+            ProblemKind::ClientProbe { error, suggestion }
+        }
+        other => other,
+    };
+    Rejected { position: rejected.position, problem }
+}

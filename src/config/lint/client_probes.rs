@@ -1,0 +1,49 @@
+//! Lints for the `client_probe` lines of a `vrrp_instance`.
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::config::{Model, Probe, ProbeHost, VrrpInstance};
+
+use super::Finding;
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    if model.client_probes.is_empty() {
+        return;
+    }
+    let services: Vec<Service> = model.virtual_servers.iter().map(|server| server.service.clone()).collect();
+    let instances: FxHashMap<&str, &VrrpInstance> =
+        model.instances.iter().map(|instance| (instance.name.as_str(), &**instance)).collect();
+
+    for client_probe in &model.client_probes {
+        let name = &client_probe.instance;
+        let Some(instance) = instances.get(name.as_str()) else { continue };
+        let mut add = |code, text| {
+            let name = name.clone();
+            found.push(Finding { code, block: "vrrp_instance", name, keyword: "client_probe", text });
+        };
+
+        for probe in &client_probe.probes {
+            if let Some(host) = other_host(probe, instance) {
+                let text = format!(
+                    "`{probe}` probes {host}, which is not a VIP of `{name}`, so its result does not show whether \
+                     clients are served; probe the VIP"
+                );
+                add("client-probe-not-of-vip", text);
+            }
+        }
+        if let Some(endpoint) = client_probe.balanced_endpoint(model, &services) {
+            let text = format!(
+                "the client probe of `{name}` never runs, because this node's own virtual server for {endpoint} would \
+                 take its connection; remove the line, or probe a port that has no virtual server"
+            );
+            add("client-probe-of-virtual-server", text);
+        }
+    }
+}
+
+/// Returns a destination of `probe` that is not a VIP of `instance`.
+fn other_host<'p>(probe: &'p Probe, instance: &VrrpInstance) -> Option<&'p ProbeHost> {
+    let is_vip =
+        |host: &ProbeHost| instance.all_addresses().any(|vip| host.addresses() == [vip.prefix.address()]);
+    probe.hosts().iter().find(|host| !is_vip(host))
+}
