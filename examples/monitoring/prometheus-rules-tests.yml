@@ -125,6 +125,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="VrrpProblem", severity="warning"}', value: 2}
 
+  - name: an outage is no warning as well, but a failing observer is
+    interval: 1m
+    input_series:
+      - series: vrrpd_problem{job="vrrpd", instance="a", code="client_probe_failed", severity="critical", object="web"}
+        values: 1x10
+      - series: vrrpd_problem{job="vrrpd", instance="b", code="client_probe_failed", severity="warning", object="db"}
+        values: 1x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="VrrpProblem", severity="warning"}', value: 1}
+
   - name: a standby that cannot be polled
     interval: 1m
     input_series:

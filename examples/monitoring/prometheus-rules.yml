@@ -65,6 +65,7 @@ groups:
           summary: "Split brain: several nodes hold the VIP {{ $labels.address }} (VRID {{ $labels.vrid }})"
           description: "Run `vrrpd doctor` on each node, and allow VRRP (IP protocol 112) in both directions."
 
+      # A failing `client_probe` gives this verdict too.
       # The second part covers a service in a crash loop, whose brief recoveries would reset the alert.
       - alert: VrrpMasterFailing
         expr: |
@@ -81,8 +82,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The VIP {{ $labels.address }} of {{ $labels.name }} is on a node whose checks fail"
-          description: "Run `vrrpd status` on the MASTER, and repair what it reports."
+          summary: "The VIP {{ $labels.address }} of {{ $labels.name }} is on a node that fails its checks or client probe"
+          description: "Run `vrrpd status` on each node, and repair what it reports."
 
       # This rule and the next ignore a node that has instances but is MASTER of none, because it receives no traffic.
       - alert: VirtualServerWithoutQuorum
@@ -98,7 +99,7 @@ groups:
 
       - alert: VrrpTrafficLost
         expr: |
-          vrrpd_problem{severity="critical", code=~"duplicate_address|ipvs_rejected|service_stop_failed|sysctl_failed"}
+          vrrpd_problem{severity="critical", code=~"duplicate_address|ipvs_rejected|service_stop_failed|sysctl_failed|vip_blocked"}
           unless on (job, instance) max by (job, instance) (vrrpd_instance_state{state="master"}) == 0
         for: 1m
         labels:
@@ -110,8 +111,15 @@ groups:
   - name: vrrpd-warnings
     rules:
       # The range bridges the gaps of a problem that comes and goes, such as process_restarting.
+      # The outages are left to the critical rules above.
       - alert: VrrpProblem
-        expr: max without (severity) (max_over_time(vrrpd_problem{code!~"maintenance|no_standby|switchover_hold"}[2m]))
+        expr: |
+          max without (severity) (
+            max_over_time(vrrpd_problem{
+              code!~"maintenance|no_standby|switchover_hold|no_master|master_failing|client_probe_failed"
+            }[2m])
+            or vrrpd_problem{code=~"no_master|client_probe_failed", severity="warning"}
+          )
         for: 5m
         labels:
           severity: warning

@@ -41,6 +41,8 @@ pub(crate) fn explain(cache: &StateCache, name: Option<&str>) -> Explanation {
 /// Returns the status of an instance that has no faults, conflicts or services.
 pub(crate) fn instance_status(state: State) -> InstanceStatus {
     InstanceStatus {
+        group_master: None,
+        client_probe: None,
         state,
         reason: Reason::Start,
         since: Instant::ZERO,

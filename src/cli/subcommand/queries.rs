@@ -72,8 +72,9 @@ pub enum Query {
     ///
     /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. `served` means that this node is
     /// MASTER or receives adverts from one, even a failing one. `settled` also requires that there is no maintenance or
-    /// switchover hold, no FAULT except from a check with `selects_role`, and that all notify scripts have finished. The
-    /// command also waits for vrrpd to start, and exits with status 3 if it does not.
+    /// switchover hold, no FAULT except from a check with `selects_role`, and that all notify scripts have finished.
+    /// `verified` means that a `client_probe` succeeds, on this node or on one in the `nodes` line. The command also waits
+    /// for vrrpd to start, and exits with status 3 if it does not.
     Wait {
         /// An instance or a sync group
         name: String,

@@ -111,6 +111,7 @@ open_enum! {
         SplitBrain = "split_brain",
         NoStandby = "no_standby",
         ConfigDrift = "config_drift",
+        MasterUnreachable = "master_unreachable",
     }
 }
 
@@ -121,6 +122,9 @@ open_enum! {
         SplitBrain = "split_brain",
         NoMaster = "no_master",
         MasterFailing = "master_failing",
+        ClientProbeFailed = "client_probe_failed",
+        MasterUnreachable = "master_unreachable",
+        AdvertsMissing = "adverts_missing",
         NoStandby = "no_standby",
         ConfigDrift = "config_drift",
         UnknownNode = "unknown_node",

@@ -9,12 +9,11 @@ use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 use super::codes::{ProblemCode, ReportedObjectKind};
 use super::common::{Timestamp, WallClock};
 use super::verdict::Verdict;
-use super::vip::VipStatus;
 
 /// The current problems of a node, or those that concern the requested instances and virtual servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
-    /// The severity of the worst problem, or `critical` if the verdict on a VIP is critical.
+    /// The severity of the worst problem.
     pub verdict: Verdict,
     /// The problems, most severe first, then oldest first.
     pub problems: Vec<Problem>,
@@ -64,12 +63,6 @@ impl Health {
         problems.sort_by_key(|problem| (std::cmp::Reverse(problem.severity), problem.since));
         let verdict = problems.first().map_or(Verdict::Ok, |worst| worst.severity.into());
         Self { verdict, problems }
-    }
-
-    /// Makes the verdict critical if the clients of one of `vips` are affected, even if the cause is on another node.
-    pub(crate) fn with_outages(self, vips: &[VipStatus]) -> Self {
-        let is_outage = vips.iter().any(|vip| vip.severity == Verdict::Critical);
-        Self { verdict: if is_outage { Verdict::Critical } else { self.verdict }, ..self }
     }
 
     /// Returns the first `limit` problems, plus the first one of every other code, so that thousands of

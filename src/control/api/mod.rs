@@ -25,7 +25,7 @@ pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
 pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem};
-pub use monitors::{Check, Monitors, TrackFile, TrackProcess};
+pub use monitors::{Check, ClientProbe, Monitors, TrackFile, TrackProcess};
 pub use nodes::{ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
@@ -34,8 +34,8 @@ pub(crate) use selector::{Selector, split_server_name};
 pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub use states::{
-    BfdState, CheckOutcome, CheckState, HistoryState, InstanceState, RealServerState, ReportedServiceState,
-    VirtualServerState,
+    BfdState, CheckOutcome, CheckState, ClientProbeState, HistoryState, InstanceState, RealServerState,
+    ReportedServiceState, Verification, VirtualServerState,
 };
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,
@@ -43,6 +43,7 @@ pub use status::{
 };
 pub(crate) use status::{Unavailable, takeovers};
 pub use verdict::Verdict;
+pub(crate) use vip::VerdictProblem;
 pub use vip::{VipStatus, VipVerdict};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,

@@ -5,7 +5,7 @@ use vrrpd_model::text::Secret;
 
 use super::bfd::BfdSession;
 use super::common::Timestamp;
-use super::states::CheckState;
+use super::states::{CheckState, ClientProbeState};
 
 /// The tracked objects of a node, or those of the requested instances, each in configuration order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,22 @@ pub struct Monitors {
     pub track_processes: Vec<TrackProcess>,
     /// The BFD sessions.
     pub bfd_sessions: Vec<BfdSession>,
+    /// The client probes. Omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub client_probes: Vec<ClientProbe>,
+}
+
+/// The status of an instance's `client_probe` on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientProbe {
+    /// The name of the instance.
+    pub name: String,
+    /// The state of the probe. It is `paused` on the master, and `pending` until it has a result that counts.
+    pub state: ClientProbeState,
+    /// When the probe entered its state.
+    pub since: Timestamp,
+    /// The last result, or why the probe is paused. It never has the query of a URL.
+    pub detail: String,
 }
 
 /// The status of a `vrrp_script`.

@@ -1,9 +1,9 @@
 //! The states of instances, checks, services and servers in the API.
 
 use vrrpd_proto::balancer::ServerState;
-use vrrpd_proto::bfd;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
+use vrrpd_proto::{bfd, track};
 
 use super::open_enum::open_enum;
 
@@ -29,6 +29,47 @@ impl From<State> for InstanceState {
             State::Master => Self::Master,
             State::Fault => Self::Fault,
         }
+    }
+}
+
+open_enum! {
+    /// The state of an instance's `client_probe` on one node.
+    ClientProbeState {
+        /// The probe does not run, for example because the node holds the VIP.
+        Paused = "paused",
+        /// The probe has no result yet, or its failures do not count yet.
+        Pending = "pending",
+        /// The last run has succeeded.
+        Passing = "passing",
+        /// At least three runs in a row have failed.
+        Failing = "failing",
+    }
+}
+
+impl From<&track::ClientProbeState> for ClientProbeState {
+    fn from(state: &track::ClientProbeState) -> Self {
+        match state {
+            track::ClientProbeState::Paused(_) => Self::Paused,
+            track::ClientProbeState::Pending(_) => Self::Pending,
+            track::ClientProbeState::Passing => Self::Passing,
+            track::ClientProbeState::Failing(_) => Self::Failing,
+        }
+    }
+}
+
+open_enum! {
+    /// What the client probes of all nodes show about the VIPs of an instance.
+    #[derive(Default)]
+    Verification {
+        /// No node is known to run a client probe.
+        #[default]
+        Unverified = "unverified",
+        /// A client probe runs, but has no result that counts yet.
+        Pending = "pending",
+        /// A client probe has recently succeeded.
+        Verified = "verified",
+        /// A client probe keeps failing, and none succeeds.
+        Failed = "failed",
     }
 }
 

@@ -1,7 +1,9 @@
 //! The JSON types for the verdict on the VIPs of an instance.
 
 use serde::{Deserialize, Serialize};
+use vrrpd_proto::health::{Code, Severity};
 
+use super::states::Verification;
 use super::verdict::Verdict;
 
 /// The state of an instance's VIPs in the whole cluster, as far as this node can observe it.
@@ -9,7 +11,7 @@ use super::verdict::Verdict;
 pub struct VipStatus {
     /// The name of the instance.
     pub name: String,
-    /// Whether the VIPs are served.
+    /// Which nodes hold the VIPs, and whether another could take over.
     pub verdict: VipVerdict,
     /// `critical` if clients are affected now, and `warning` if they may be, or would be by one more failure.
     pub severity: Verdict,
@@ -17,8 +19,39 @@ pub struct VipStatus {
     pub holder: Option<String>,
     /// One sentence that names the instance and the nodes.
     pub message: String,
-    /// What the operator should do, if the severity is `critical`.
+    /// What the operator should do, if the verdict has a specific remedy.
     pub remedy: Option<String>,
+    /// Whether a `client_probe` gets an answer from the VIP. Only `verified` shows that clients are served.
+    #[serde(default)]
+    pub verification: Verification,
+    /// The node whose client probe is the evidence for `verified` or `failed`.
+    #[serde(default)]
+    pub observer: Option<String>,
+    /// What the verdict adds to this node's list of problems.
+    #[serde(skip)]
+    pub(crate) problems: Vec<VerdictProblem>,
+}
+
+impl VipStatus {
+    /// Returns what is known about the node `holder`, as in `served by lb1 (verified by lb2)` or `held by lb1`.
+    pub fn holder_phrase(&self, holder: &str) -> String {
+        match (&self.verification, &self.observer) {
+            (Verification::Verified, Some(observer)) => {
+                format!("served by {holder} (verified by {observer})")
+            }
+            _ => format!("held by {holder}"),
+        }
+    }
+}
+
+/// A health problem of an instance that follows from the verdict on its VIPs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct VerdictProblem {
+    pub(crate) code: Code,
+    pub(crate) severity: Severity,
+    pub(crate) cause: String,
+    /// Replaces the usual remedy of `code`.
+    pub(crate) remedy: Option<String>,
 }
 
 /// The verdict on the VIPs of an instance.
@@ -31,7 +64,7 @@ pub enum VipVerdict {
     StandbyUnknown,
     /// One node holds the VIPs, and no other could take over.
     NoStandby,
-    /// A check or another tracked object is failing on the node that holds the VIPs.
+    /// A check or another tracked object is failing on the node that holds the VIPs, or the client probe fails.
     MasterFailing,
     /// The VIPs are on no node.
     NoMaster,

@@ -11,16 +11,19 @@ pub enum WaitCondition {
     Served,
     /// Some node is MASTER, and this node has no maintenance, switchover or notify script in progress.
     Settled,
+    /// A client probe gets an answer from the VIPs.
+    Verified,
 }
 
 impl WaitCondition {
     /// The names of all conditions that `vrrpd wait` accepts.
-    pub const NAMES: [&'static str; 5] = ["master", "backup", "fault", "served", "settled"];
+    pub const NAMES: [&'static str; 6] = ["master", "backup", "fault", "served", "settled", "verified"];
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
         match Self::NAMES.into_iter().find(|candidate| *candidate == name)? {
             "served" => Some(Self::Served),
             "settled" => Some(Self::Settled),
+            "verified" => Some(Self::Verified),
             state => Some(Self::State(state.to_owned().into())),
         }
     }

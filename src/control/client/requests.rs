@@ -41,7 +41,7 @@ fn merge(node: &mut Node, other: Node) {
     node.health = match (node.health.take(), other.health) {
         (Some(mut health), Some(other_health)) => {
             add_missing(&mut health.problems, other_health.problems, Problem::key);
-            Some(Health::new(health.problems).with_outages(&node.vips))
+            Some(Health::new(health.problems))
         }
         _ => None,
     };
@@ -54,6 +54,7 @@ fn merge_monitors(monitors: &mut Monitors, other: Monitors) {
     add_missing(&mut monitors.track_files, other.track_files, |file| file.name.clone());
     add_missing(&mut monitors.track_processes, other.track_processes, |process| process.name.clone());
     add_missing(&mut monitors.bfd_sessions, other.bfd_sessions, |session| session.name.clone());
+    add_missing(&mut monitors.client_probes, other.client_probes, |probe| probe.name.clone());
 }
 
 /// Appends the `candidates` whose key did not occur in `list` before the call.

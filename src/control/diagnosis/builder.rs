@@ -37,7 +37,7 @@ pub(crate) struct Diagnosis<'a> {
 impl<'a> Diagnosis<'a> {
     /// Keeps the first `limit` causes, and the first one of every other code.
     pub(crate) fn new(evidence: Evidence<'a>, limit: usize) -> Self {
-        let mut builder = Builder::new(evidence.problems);
+        let mut builder = Builder::new(evidence.problems, evidence.vips);
         let vips = summarize(builder.add_verdicts(evidence.vips, evidence.instances));
         let findings = builder.add_findings(evidence.findings, &vips);
 
@@ -54,14 +54,23 @@ struct Builder<'a> {
     by_instance: HashMap<&'a str, Vec<usize>>,
     /// The position of each cause whose object is an instance, by code and sentence. Instances can share such a cause.
     by_sentence: HashMap<[&'a str; 2], usize>,
+    /// For the name of an instance, the problem that has the sentence of its verdict.
+    of_verdicts: HashMap<&'a str, &'a Problem>,
 }
 
 impl<'a> Builder<'a> {
-    fn new(problems: &'a [Problem]) -> Self {
+    fn new(problems: &'a [Problem], vips: &[VipStatus]) -> Self {
+        let verdicts: HashSet<_> = vips.iter().map(|vip| (&vip.name, &vip.message)).collect();
         let mut builder = Self::default();
         let mut possible_effects = Vec::new();
         for problem in problems {
             match problem.code.known() {
+                Some(code)
+                    if !EFFECTS.contains(&code)
+                        && verdicts.contains(&(&problem.object.name, &problem.cause)) =>
+                {
+                    builder.of_verdicts.insert(&problem.object.name, problem);
+                }
                 Some(code) if EFFECTS.contains(&code) => {
                     possible_effects.push((code, problem));
                 }
@@ -118,26 +127,34 @@ impl<'a> Builder<'a> {
         if vip.severity == Verdict::Ok {
             return line;
         }
-        // The sentence of this verdict does not state that clients are served.
+        // The sentence of this verdict does not name the holder.
         if vip.verdict == VipVerdict::NoStandby
             && let Some(holder) = &vip.holder
         {
-            line.text = format!("{} is served by {holder}, without a standby", vip.name);
+            line.text = format!("{} is {}, without a standby", vip.name, vip.holder_phrase(holder));
             line.detail = Some(&vip.message);
             line.remedy.get_or_insert(Code::NoStandby.remedy());
         }
 
         let treatment_by = |problem: &Problem| explains_verdict(problem, vip.verdict, is_master);
+        let own_problem = self.of_verdicts.remove(vip.name.as_str());
         if let Some(cause) = self.find(&vip.name, |problem| treatment_by(problem).is_some())
             && let Some(treatment) = treatment_by(cause.problem())
         {
             line.remedy = cause.add_verdict(vip, treatment);
+            if let Some(code) = own_problem.and_then(|problem| problem.code.known()) {
+                cause.add_consequence(code, code.title());
+            }
             if let Some(detail) = line.detail.take()
                 && detail != cause.problem().cause
                 && !cause.add_consequence(Code::NoStandby, detail)
             {
                 line.detail = Some(detail);
             }
+        } else if let Some(problem) = own_problem {
+            self.add_cause(problem);
+            line.is_cause = true;
+            line.remedy = None;
         }
         line
     }
@@ -180,7 +197,7 @@ impl<'a> Builder<'a> {
 fn select(mut causes: Vec<RootCause<'_>>, limit: usize) -> Vec<RootCause<'_>> {
     causes.sort_by_key(|cause| {
         let problem = cause.problem();
-        (!cause.causes_outage(), Reverse(problem.severity), problem.affects.is_empty(), problem.since)
+        (Reverse(cause.severity()), !cause.causes_outage(), problem.affects.is_empty(), problem.since)
     });
 
     let mut selected = Vec::new();

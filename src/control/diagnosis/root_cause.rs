@@ -94,6 +94,11 @@ impl<'a> RootCause<'a> {
         self.causes_outage
     }
 
+    /// Returns the severity to show. A warning that has led to an outage is critical.
+    pub(crate) fn severity(&self) -> Verdict {
+        if self.causes_outage { Verdict::Critical } else { self.problem.severity.into() }
+    }
+
     pub(crate) fn problem(&self) -> &'a Problem {
         self.problem
     }

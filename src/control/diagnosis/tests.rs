@@ -172,7 +172,7 @@ fn interface_down() {
 
 #[test]
 fn check_fails_on_one_node() {
-    let opening = Opening { clients: "is served by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    let opening = Opening { clients: "is held by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
     insta::assert_snapshot!(views(&failing_check(0, &[LB1]), LB1, &opening));
 }
 
@@ -184,7 +184,7 @@ fn check_fails_on_all_nodes() {
 
 #[test]
 fn weighted_check_fails_on_the_master() {
-    let opening = Opening { clients: "is served by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
+    let opening = Opening { clients: "is held by", cause: CHECK_FAILED, action: REPAIR_SERVICE };
     insta::assert_snapshot!(views(&failing_check(-60, &[LB1]), LB1, &opening));
 }
 
@@ -199,8 +199,7 @@ fn weighted_check_fails_without_a_failover() {
 #[test]
 fn peer_stopped() {
     let pair = stopped_lb2();
-    let opening =
-        Opening { clients: "is served by lb1", cause: "(connection refused)", action: "start vrrpd" };
+    let opening = Opening { clients: "is held by lb1", cause: "(connection refused)", action: "start vrrpd" };
     let mut cache = pair.cache_with_nodes(LB1);
     insta::assert_snapshot!(checked_views(&pair, &cache, &opening));
 

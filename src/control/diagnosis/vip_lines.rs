@@ -1,4 +1,4 @@
-//! The sentences on whether clients are served, with which every view begins.
+//! The sentences on who holds the VIPs, with which every view begins.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -12,6 +12,10 @@ const MAX_PER_VERDICT: usize = 5;
 #[derive(Debug)]
 pub(crate) struct VipLine<'a> {
     verdict: VipVerdict,
+    /// The name of the instance, unless the line counts several.
+    pub(crate) name: Option<&'a str>,
+    /// Whether the sentence is also that of a listed cause.
+    pub(crate) is_cause: bool,
     pub(crate) severity: Verdict,
     pub(crate) text: String,
     /// Why there is no standby, unless that is shown with a cause.
@@ -24,6 +28,8 @@ impl<'a> VipLine<'a> {
     pub(super) fn new(vip: &'a VipStatus) -> Self {
         Self {
             verdict: vip.verdict,
+            name: Some(&vip.name),
+            is_cause: false,
             severity: vip.severity,
             text: vip.message.clone(),
             detail: None,
@@ -49,7 +55,7 @@ pub(super) fn summarize(mut lines: Vec<VipLine<'_>>) -> Vec<VipLine<'_>> {
         }
         if let Some(first) = omitted.first() {
             let text = format!("... and {} more {}", omitted.len(), phrase(first.verdict));
-            summary.push(VipLine { text, detail: None, remedy: None, ..*first });
+            summary.push(VipLine { text, name: None, detail: None, remedy: None, ..*first });
         }
     }
     summary
@@ -57,8 +63,8 @@ pub(super) fn summarize(mut lines: Vec<VipLine<'_>>) -> Vec<VipLine<'_>> {
 
 fn phrase(verdict: VipVerdict) -> &'static str {
     match verdict {
-        VipVerdict::Served => "served with a standby",
-        VipVerdict::StandbyUnknown => "served with an unknown standby",
+        VipVerdict::Served => "with a standby",
+        VipVerdict::StandbyUnknown => "with an unknown standby",
         VipVerdict::NoStandby => "without a standby",
         VipVerdict::MasterFailing => "on a failing node",
         VipVerdict::NoMaster => "on no node",

@@ -1,11 +1,11 @@
-//! The metric for the verdict on each instance's VIPs.
+//! The metrics for the verdict on each instance's VIPs, and for its verification by a client probe.
 
 use super::exposition::Exposition;
 use super::series::InstanceView;
 use crate::api::VipStatus;
 use crate::state::InstanceDescription;
 
-/// Writes one sample for each instance. `vips` is in the order of `instances`.
+/// Writes one sample of each metric for each instance. `vips` is in the order of `instances`.
 pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: &[VipStatus]) {
     let mut family = out.gauge("vrrpd_vip_verdict", "1 for the current verdict on the VIPs of the instance.");
     for ((described, _), vip) in instances.iter().zip(vips) {
@@ -17,6 +17,12 @@ pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: 
             ("severity", &vip.severity.label().to_ascii_lowercase()),
         ];
         family.sample(&labels, 1);
+    }
+
+    let mut family =
+        out.gauge("vrrpd_vip_verification", "1 for what the client probes of the instance show.");
+    for ((described, _), vip) in instances.iter().zip(vips) {
+        family.sample(&[("name", &described.name), ("result", vip.verification.as_str())], 1);
     }
 }
 

@@ -3,7 +3,7 @@
 
 use rustc_hash::FxHashSet;
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
+use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, Reason, State};
 
 use super::exposition::{Exposition, Family, LabelSet};
 use super::series::{InstanceView, Labelled, Vip};
@@ -38,6 +38,14 @@ pub(super) fn write(
         out.counter("vrrpd_transitions_total", "State changes of the instance, by new state and reason.");
     for (name, to, reason, count) in cache.transitions() {
         family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
+    }
+    // Prometheus's `increase` misses the first event of a series that appears with the value 1.
+    for (described, _) in instances {
+        for reason in Reason::TAKEOVER_CODES {
+            if !cache.has_counted_takeover(&described.name, reason) {
+                family.sample(&[("name", &described.name), ("to", "master"), ("reason", reason)], 0);
+            }
+        }
     }
 
     adverts(out, &named);

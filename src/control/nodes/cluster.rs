@@ -142,6 +142,16 @@ impl<'a> Cluster<'a> {
         if let [only] = nodes[..] { Some(only) } else { None }
     }
 
+    /// Returns the node that sends adverts from `source`, if it used to answer polls and no longer does.
+    pub(super) fn silent_advertiser(&self, source: IpAddr) -> Option<UnavailableNode> {
+        let mut unknown = self.unknown_nodes();
+        // Polls and adverts may use different networks. A single unknown node is then the only candidate.
+        if unknown.len() > 1 {
+            unknown.retain(|one| self.views[one.node].address.ip() == source);
+        }
+        unknown.pop().filter(|one| self.has_ever_answered(one.node))
+    }
+
     /// Returns the nodes that give no report.
     pub(super) fn unknown_nodes(&self) -> Vec<UnavailableNode> {
         let mut unknown = Vec::new();

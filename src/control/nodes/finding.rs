@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use crate::api::ReportedFindingKind;
-use vrrpd_proto::health::Severity;
+use vrrpd_proto::health::{Code, Severity};
 
 /// Something that is wrong with the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +30,19 @@ pub enum FindingKind {
     NoMaster,
     /// A check has been failing on the master, and no failover has followed.
     ServiceDown,
+    /// The client probe fails on every node that runs it.
+    ClientProbeFailed,
     /// Something else that the master tracks is failing, a failover may still follow, or only backups have a VIP or a
     /// virtual server.
     MasterFailing,
     /// No other node could take over from the master.
     NoStandby,
+    /// The master still advertises, but no longer answers polls.
+    MasterUnreachable,
+    /// A member of a sync group does not hear the master that the other members hear.
+    AdvertsMissing,
+    /// The client probe fails on one node, but succeeds on another.
+    ObserverFailing,
     /// The running configurations differ in a way that `vrrpd check --cluster` reports.
     ConfigDrift,
     /// A node does not answer.
@@ -51,6 +59,9 @@ impl From<FindingKind> for ReportedFindingKind {
             FindingKind::SplitBrain => Self::SplitBrain,
             FindingKind::NoMaster => Self::NoMaster,
             FindingKind::ServiceDown | FindingKind::MasterFailing => Self::MasterFailing,
+            FindingKind::ClientProbeFailed | FindingKind::ObserverFailing => Self::ClientProbeFailed,
+            FindingKind::MasterUnreachable => Self::MasterUnreachable,
+            FindingKind::AdvertsMissing => Self::AdvertsMissing,
             FindingKind::NoStandby => Self::NoStandby,
             FindingKind::ConfigDrift => Self::ConfigDrift,
             FindingKind::UnknownNode => Self::UnknownNode,
@@ -62,10 +73,17 @@ impl From<FindingKind> for ReportedFindingKind {
 
 impl FindingKind {
     pub fn severity(self) -> Severity {
-        if matches!(self, Self::SplitBrain | Self::NoMaster | Self::ServiceDown) {
-            Severity::Critical
-        } else {
-            Severity::Warning
+        if self.outage_code().is_some() { Severity::Critical } else { Severity::Warning }
+    }
+
+    /// Returns the problem code of a finding that means that clients are affected.
+    pub(super) fn outage_code(self) -> Option<Code> {
+        match self {
+            Self::SplitBrain => Some(Code::SplitBrain),
+            Self::NoMaster => Some(Code::NoMaster),
+            Self::ServiceDown => Some(Code::MasterFailing),
+            Self::ClientProbeFailed => Some(Code::ClientProbeFailed),
+            _ => None,
         }
     }
 }

@@ -97,3 +97,31 @@ pub(super) fn why_not_master<'m>(
     }
     reasons
 }
+
+/// Explains why `master` keeps the VIPs although it is failing. `backups` are the healthy nodes that could take over.
+pub(super) fn why_still_master(
+    cluster: &Cluster<'_>,
+    master: Member<'_>,
+    backups: &[Member<'_>],
+) -> Option<String> {
+    let (label, priority) = (cluster.label(master.node), master.report.priority);
+    if !cluster.is_listed() {
+        return Some(format!(
+            "no backup has preempted its priority {priority}, so the `weight` is too small, or the backups have \
+             `nopreempt` or fail too"
+        ));
+    }
+
+    let best = backups.iter().max_by_key(|backup| backup.report.priority)?;
+    let (best_label, best_priority) = (cluster.label(best.node), best.report.priority);
+    if best_priority <= priority {
+        Some(format!(
+            "the `weight` is too small for a failover, because {label} still has priority {priority} and {best_label} \
+             has {best_priority}"
+        ))
+    } else if !best.preempts() {
+        Some(format!("{best_label} does not take over, because it has `nopreempt`"))
+    } else {
+        None
+    }
+}

@@ -12,10 +12,12 @@ use vrrpd_proto::health::Failure;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
 
-use crate::api::{CheckState, InstanceState, ReportedServiceState, SCHEMA, Timestamp};
+use crate::api::{CheckState, ClientProbeState, InstanceState, ReportedServiceState, SCHEMA, Timestamp};
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;
+/// Limit on the error of a client probe, which quotes its URL.
+const MAX_ERROR_LEN: usize = 400;
 /// Limit on the failures of one instance. Comparing them with those of another takes quadratic time.
 const MAX_FAILURES: usize = 64;
 
@@ -94,6 +96,34 @@ pub struct InstanceReport {
     /// The services of the instance's `vrrp_takeover` block.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<ServiceReport>,
+    /// The result of the instance's `client_probe` against `master`. Omitted while the probe is paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_probe: Option<ClientProbeReport>,
+    /// Set if no adverts arrive for the instance, although they do for another member of its sync group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silent_link: Option<SilentLink>,
+}
+
+/// The result of a `client_probe`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientProbeReport {
+    pub state: ClientProbeState,
+    /// The last failure of a failing probe, without the query of its URL.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub error: String,
+}
+
+/// The link of a sync group member on which the master of the group is not heard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SilentLink {
+    /// The master from which another member of the group receives adverts.
+    pub group_master: IpAddr,
+    /// The interface of the instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interface: Option<String>,
+    /// Whether the instance has neither been MASTER nor followed one since it was started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_new: bool,
 }
 
 /// The state of a `vrrp_script`, as in [`Check`](crate::api::Check).
@@ -148,6 +178,9 @@ impl NodeReport {
         for instance in &mut self.instances {
             instance.failing.truncate(MAX_FAILURES);
             instance.role_checks.truncate(MAX_FAILURES);
+            if let Some(probe) = &mut instance.client_probe {
+                probe.error = visible_within(&probe.error, MAX_ERROR_LEN);
+            }
         }
 
         let own = [&mut self.node, &mut self.version, &mut self.daemon_id].into_iter();
@@ -236,6 +269,8 @@ impl InstanceReport {
             .chain(self.failing.iter_mut().chain(&mut self.role_checks).filter_map(Failure::text_mut))
             .chain(&mut self.waits_for)
             .chain(&mut self.second_holder)
+            .chain(self.client_probe.as_mut().and_then(|probe| probe.state.text_mut()))
+            .chain(self.silent_link.as_mut().and_then(|link| link.interface.as_mut()))
             .chain(services)
     }
 }

@@ -39,6 +39,15 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             .map(|name| Failure::Check((*name).to_owned()))
     };
     let instances = settings.instances.iter().map(|one| InstanceReport {
+        client_probe: words.iter().find_map(|word| {
+            let state = word.strip_prefix("+probe_")?.to_owned().into();
+            Some(ClientProbeReport { state, error: "tcp 192.0.2.100:80 failed".to_owned() })
+        }),
+        silent_link: words.iter().find(|word| word.starts_with("+group")).map(|word| SilentLink {
+            group_master: [192, 0, 2, 2].into(),
+            interface: Some("eth1".to_owned()),
+            is_new: *word == "+group_new",
+        }),
         name: one.name.clone(),
         state: words[0].to_owned().into(),
         since: time(0),
@@ -170,19 +179,123 @@ fn the_verdict_combines_reports_and_adverts() {
         ("fault a +from2", "standby_unknown OK 192.0.2.2"),
         ("fault a +silence", "no_master CRITICAL "),
     ] {
-        let views = cluster(states);
-        let vip =
-            if let [own] = &views[..] { local_verdicts(own) } else { Assessment::of(&views).vips }.remove(0);
+        let vip = verdict(&cluster(states));
         let (verdict, severity) = (vip.verdict.as_str(), vip.severity.label());
         assert_eq!(format!("{verdict} {severity} {}", vip.holder.unwrap_or_default()), expected, "{states}");
         assert_eq!(vip.remedy.is_some(), severity == "CRITICAL", "{states}");
     }
 }
 
+/// Returns the verdict of the first node. A single state is a node without `nodes`.
+fn verdict(views: &[NodeView]) -> crate::api::VipStatus {
+    if let [own] = views { local_verdicts(own) } else { Assessment::of(views).vips }.remove(0)
+}
+
+/// Lists the problems that a verdict adds to those of the node.
+fn problems(vip: &crate::api::VipStatus) -> String {
+    vip.problems
+        .iter()
+        .map(|one| format!("{} {}", one.severity.as_str(), one.code))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+#[test]
+fn only_a_client_probe_shows_that_a_vip_is_served() {
+    let failure = "web is held by lb1, but the client probe from lb2 fails: tcp 192.0.2.100:80 failed";
+    for (states, message, expected) in [
+        ("master, backup +from1", "web is held by lb1, with lb2 as standby", ""),
+        ("master, backup +from1 +probe_pending", "web is held by lb1, with", ""),
+        ("master, backup +from1 +probe_future", "web is held by lb1, with", ""),
+        ("master, backup +from1 +probe_passing", "web is served by lb1 (verified by lb2), with lb2 as", ""),
+        ("backup +from2 +probe_passing", "web is served by 192.0.2.2 (verified by lb1), with", ""),
+        ("master, backup +from1 +probe_failing", failure, "critical client_probe_failed"),
+        ("master, fault a +from1 +probe_failing", failure, "critical client_probe_failed"),
+        ("backup +from2 +probe_failing", "web is held by 192.0.2.2, but", "critical client_probe_failed"),
+        (
+            "master a +lasting, backup +from1 +probe_failing",
+            "web is held by a failing node",
+            "critical master_failing, critical client_probe_failed",
+        ),
+        // Another node's success makes the failure a problem of the observer alone.
+        ("master, backup +from1 +probe_failing, backup +from1 +probe_passing", "web is served", ""),
+        (
+            "backup +from2 +probe_failing, master, backup +from2 +probe_passing",
+            "web is served by lb2 (verified by lb3)",
+            "warning client_probe_failed",
+        ),
+        // The reports are from before a failover.
+        ("master, backup +from3 +probe_failing, backup +from1", "web is held by lb1, with", ""),
+        ("master, backup +from3 +probe_passing, ?", "web is held by lb1, with", ""),
+        ("backup +from2, backup +from1 +probe_passing", "web is held by lb2", ""),
+    ] {
+        let vip = verdict(&cluster(states));
+        assert!(vip.message.starts_with(message), "{states}: {}", vip.message);
+        assert_eq!(problems(&vip), expected, "{states}");
+    }
+}
+
+#[test]
+fn a_silent_member_of_a_sync_group_is_critical_only_if_its_vip_is_known_to_be_lost() {
+    let without_web = |state| Some(report(2, &block(("db", 52, "192.0.2.101"), ""), state));
+    let own = |state| Some(report(1, &block(WEB, ""), state));
+    for (views, message, expected) in [
+        (cluster("backup +silence +group"), "lb1 does not hear it on eth1", "warning adverts_missing"),
+        (cluster("backup +silence +group_new, ?"), "does not hear it", "warning adverts_missing"),
+        (
+            views([own("backup +silence +group_new"), without_web("master")]),
+            "on no node yet",
+            "warning no_master",
+        ),
+        (views([own("backup +silence +group"), without_web("master")]), "on no node:", "critical no_master"),
+        (cluster("backup +silence"), "on no node:", "critical no_master"),
+    ] {
+        let vip = verdict(&views);
+        assert!(vip.message.contains(message), "{}", vip.message);
+        assert_eq!(problems(&vip), expected, "{}", vip.message);
+        // Alert rules match this verdict whatever its severity is.
+        assert_eq!(vip.verdict.as_str() == "no_master", expected.starts_with("critical"), "{}", vip.message);
+    }
+}
+
+#[test]
+fn a_master_that_has_stopped_answering_polls_raises_an_alert() {
+    let mut views = cluster("backup +from2, ?");
+    assert_eq!(findings(&views), [""; 0], "keepalived has never answered");
+    let Contact::Unknown { name, .. } = &mut views[1].contact else { panic!("{views:?}") };
+    *name = Some("lb2".to_owned());
+    assert!(
+        findings(&views).concat().starts_with("master_unreachable! web is held by 192.0.2.2, which still")
+    );
+}
+
+#[test]
+fn the_verdict_says_why_a_failing_master_keeps_the_vip() {
+    let nopreempt = |number, state| Some(report(number, &block(WEB, "nopreempt"), state));
+    for (views, reason) in [
+        (
+            cluster("master a +lasting, backup"),
+            "too small for a failover, because lb1 still has priority 199 and lb2 has 198",
+        ),
+        (
+            views([nopreempt(1, "backup"), nopreempt(2, "master a +lasting")]),
+            "lb1 does not take over, because it has `nopreempt`",
+        ),
+        (
+            cluster("master a +lasting"),
+            "so the `weight` is too small, or the backups have `nopreempt` or fail too",
+        ),
+        (cluster("master a +lasting, backup a"), "check a is failing on lb1"),
+    ] {
+        let message = verdict(&views).message;
+        assert!(message.ends_with(reason), "{message}");
+    }
+}
+
 #[test]
 fn advice_depends_on_what_is_known_about_the_other_nodes() {
     for (states, expected) in [
-        ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1, and then repair"),
+        ("master a +lasting, backup", ". Run `vrrpd switchover --release web` on lb1, and then repair"),
         ("backup +silence, ?", "Add the instance on the node that is MASTER of its sync group"),
         ("fault a +silence, ?", "Repair any one"),
         ("master a +lasting, backup a", "is failing on lb1. Repair"),
@@ -543,10 +656,10 @@ fn a_handover_is_refused_if_the_next_master_sends_no_adverts_to_this_node() {
 fn vips_that_the_master_lacks_are_not_reported_as_served() {
     for (own, masters, expected) in [
         (("100", "backup +from2 +other_vips"), "10", "CRITICAL web is on no node: 192.0.2.2 is MASTER"),
-        (("100 101", "backup +from2"), "100", "WARNING web is only partly served by lb2"),
-        (("100", "backup +from2"), "100 101", "OK web is served by lb2"),
+        (("100 101", "backup +from2"), "100", "WARNING web is only partly held by lb2"),
+        (("100", "backup +from2"), "100 101", "OK web is held by lb2"),
         // The master has just been corrected.
-        (("100", "backup +from2 +other_vips"), "100", "OK web is served by lb2"),
+        (("100", "backup +from2 +other_vips"), "100", "OK web is held by lb2"),
     ] {
         let vip = Assessment::of(&with_vips(&[own, (masters, "master")])).vips.remove(0);
         let text = format!("{} {}", vip.severity.label(), vip.message);
@@ -693,7 +806,7 @@ fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
         let after_failover =
             findings(&self::views([node(1, ours, "backup"), node(2, theirs, "master")])).concat();
         assert_eq!(
-            after_failover.contains("only partly served by lb2"),
+            after_failover.contains("only partly held by lb2"),
             expected != "Verified",
             "{after_failover}"
         );
@@ -787,7 +900,7 @@ fn a_master_does_not_hold_the_vips_that_only_a_backup_has_combined_with_its_own(
             assert_eq!(db.holder.as_deref(), expected, "{vrid}: {db:?}");
             let text = findings(&views).join("\n");
             assert_eq!(text.contains("db is on no node"), expected.is_none(), "{vrid}: {text}");
-            assert!(expected.is_none() || !text.contains("only partly served"), "{vrid}: {text}");
+            assert!(expected.is_none() || !text.contains("only partly held"), "{vrid}: {text}");
         }
     }
 }
@@ -918,7 +1031,7 @@ fn status_switchover_and_reload_name_the_same_missing_vip() {
     let views = with_vips(&[("100 101", "master"), ("100", "backup +from1")]);
     let obstacle = "the configuration of lb2 lacks 192.0.2.101";
     let status = overview::overview(&views);
-    assert_eq!(status.vips[0].message, format!("web is served by lb1, with lb2 as standby, but {obstacle}"));
+    assert_eq!(status.vips[0].message, format!("web is held by lb1, with lb2 as standby, but {obstacle}"));
     assert_eq!(status.instances[0].standbys, 1);
     assert!(findings(&views).contains(&format!("node_degraded web cannot move to lb2: {obstacle}")));
     assert!(before(&views, &[], None, false).contains(obstacle));

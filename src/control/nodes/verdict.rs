@@ -3,21 +3,24 @@
 use std::net::IpAddr;
 
 use vrrpd_proto::doctor::quote;
-use vrrpd_proto::health::Code;
+use vrrpd_proto::health::{Code, Failure};
 use vrrpd_proto::vrrp::State;
 
 use super::backups::{BackupClassifier, ClassifiedBackup};
 use super::cluster::{Cluster, UnavailableNode};
 use super::finding::{Finding, FindingKind};
-use super::holder::{Holder, why_not_master};
+use super::holder::{Holder, why_not_master, why_still_master};
+use super::observers::{FailingObserver, Observers};
 use super::obstacle::Obstacle;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
-use super::report::InstanceReport;
+use super::report::{InstanceReport, SilentLink};
 use super::router::{Member, VirtualRouter};
 use super::split_brain;
 use super::topology::Topology;
-use crate::api::{Verdict, VipStatus, VipVerdict};
+use crate::api::{Verdict, VerdictProblem, Verification, VipStatus, VipVerdict};
+
+const ADD_TO_GROUP_MASTER: &str = "Add the instance on the node that is MASTER of its sync group. If that node already has it, run `vrrpd doctor`.";
 
 /// The verdict on one virtual router, and its findings.
 pub(super) struct RouterVerdict {
@@ -44,6 +47,7 @@ pub(super) fn assess<'a>(
     match holder {
         Holder::Node(master) => {
             builder.check_master(master, &backups);
+            builder.check_client_probes(cluster.label(master.node), Some(master));
             builder.check_omissions(master);
             builder.check_standbys(cluster.label(master.node), Some(master), &backups);
         }
@@ -74,19 +78,35 @@ impl<'a> VerdictBuilder<'a> {
             holder: None,
             message: String::new(),
             remedy: None,
+            verification: Verification::Unverified,
+            observer: None,
+            problems: Vec::new(),
         };
         Self { topology, cluster: topology.cluster(), router, status, findings: Vec::new() }
     }
 
     fn add(&mut self, verdict: VipVerdict, finding: Finding, remedy: Option<String>) {
         let severity = finding.kind.severity().into();
-        if severity > self.status.severity {
+        let decides = severity > self.status.severity;
+        // A failing client probe is always listed, because it is the only evidence of what clients see.
+        if let Some(code) = finding.kind.outage_code()
+            && (decides || code == Code::ClientProbeFailed)
+        {
+            self.add_problem(code, &finding, remedy.clone());
+        }
+        if decides {
             self.status.verdict = verdict;
             self.status.severity = severity;
             self.status.message.clone_from(&finding.text);
             self.status.remedy = remedy;
         }
         self.findings.push(finding);
+    }
+
+    /// Lists a finding among this node's problems too.
+    fn add_problem(&mut self, code: Code, finding: &Finding, remedy: Option<String>) {
+        let (severity, cause) = (finding.kind.severity(), finding.text.clone());
+        self.status.problems.push(VerdictProblem { code, severity, cause, remedy });
     }
 
     /// Sets a verdict that is no alarm, unless a finding has decided it.
@@ -116,11 +136,18 @@ impl<'a> VerdictBuilder<'a> {
         let own_router = self.topology.router_of(master).unwrap_or(self.router);
         let found = obstacles(self.topology, &[own_router], None, master.node);
         let Some(obstacle) = Purpose::Serving.blocker(&found) else { return };
-        let text = match obstacle {
+        let mut text = match obstacle {
             Obstacle::HealthUnknown(_) => format!("is held by {label}, but {}", obstacle.describe(label)),
             _ => format!("is held by a failing node: {}", obstacle.describe(label)),
         };
         if master.report.service_down {
+            let healthy: Vec<_> =
+                backups.iter().filter(|one| one.is_healthy()).map(|one| one.member).collect();
+            if has_lowered_priority(master.report)
+                && let Some(reason) = why_still_master(self.cluster, master, &healthy)
+            {
+                text += &format!("; {reason}");
+            }
             let finding = self.finding(FindingKind::ServiceDown, [master.node], &text);
             self.add(
                 VipVerdict::MasterFailing,
@@ -158,6 +185,42 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
+    /// Judges the node `holder` by the client probes of the other nodes. `master` is its instance, if it gives a report.
+    fn check_client_probes(&mut self, holder: &str, master: Option<Member<'_>>) {
+        let observers = Observers::of(self.cluster, self.router, master);
+        self.status.verification = observers.verification();
+        if let Some(passing) = observers.passing() {
+            let label = self.cluster.label(passing.node);
+            self.status.observer = Some(label.to_owned());
+            for &failing in observers.failing() {
+                self.add_failing_observer(failing, label);
+            }
+        } else if let Some(&FailingObserver { member, error }) = observers.failing().first() {
+            let label = self.cluster.label(member.node);
+            self.status.observer = Some(label.to_owned());
+            let text = format!("is held by {holder}, but the client probe from {label} fails: {error}");
+            let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
+            self.add(VipVerdict::MasterFailing, finding, Some(Code::ClientProbeFailed.remedy().to_owned()));
+        }
+    }
+
+    /// Reports a client probe that fails although that of the node `passing` succeeds.
+    fn add_failing_observer(
+        &mut self,
+        FailingObserver { member, error }: FailingObserver<'_>,
+        passing: &str,
+    ) {
+        let label = self.cluster.label(member.node);
+        let text = format!("answers the client probe from {passing}, but not that from {label}: {error}");
+        let finding = self.finding(FindingKind::ObserverFailing, [member.node], &text);
+        if self.cluster.is_local(member.node) {
+            let remedy =
+                "Check this node's route to the VIP, and the firewall rules that apply to its address.";
+            self.add_problem(Code::ClientProbeFailed, &finding, Some(remedy.to_owned()));
+        }
+        self.findings.push(finding);
+    }
+
     /// Reports the VIPs and virtual servers that only backups have. That is no outage if they are being added, backups
     /// first.
     fn check_omissions(&mut self, master: Member<'_>) {
@@ -171,7 +234,7 @@ impl<'a> VerdictBuilder<'a> {
         for backup in self.router.members().filter(|member| member.node != master.node) {
             let found = obstacles(self.topology, &[self.router], Some(backup.node), master.node);
             if let Some(omission) = found.into_iter().find(Obstacle::is_omission) {
-                let text = format!("is only partly served by {label}: {}", omission.describe(label));
+                let text = format!("is only partly held by {label}: {}", omission.describe(label));
                 let finding = self.finding(FindingKind::MasterFailing, [master.node], &text);
                 return self.add(VipVerdict::MasterFailing, finding, None);
             }
@@ -184,7 +247,10 @@ impl<'a> VerdictBuilder<'a> {
             |member: &Member<'_>| member.report.master == Some(address) && member.report.master_lacks_vips;
         let unserved: Vec<Member<'_>> = self.router.members().filter(is_unserved).collect();
         if unserved.is_empty() {
-            return self.check_standbys(&address.to_string(), None, backups);
+            let holder = address.to_string();
+            self.check_client_probes(&holder, None);
+            self.check_polls(address);
+            return self.check_standbys(&holder, None, backups);
         }
 
         let nodes = unserved.iter().map(|member| member.node);
@@ -201,30 +267,44 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
+    /// Reports a master at `address` that has stopped answering polls, as behind a new firewall.
+    fn check_polls(&mut self, address: IpAddr) {
+        let Some(UnavailableNode { node, description, .. }) = self.cluster.silent_advertiser(address) else {
+            return;
+        };
+        let text = format!(
+            "is held by {address}, which still advertises but no longer answers polls: {description}"
+        );
+        let finding = self.finding(FindingKind::MasterUnreachable, [node], &text);
+        self.findings.push(Finding { alerts: finding.instance.is_some(), ..finding });
+    }
+
     /// `master` is the instance on the node `holder`, if that gives a report.
     fn check_standbys(&mut self, holder: &str, master: Option<Member<'_>>, backups: &[ClassifiedBackup<'_>]) {
         if self.status.verdict != VipVerdict::SplitBrain {
             self.status.holder = Some(holder.to_owned());
         }
-        let served =
-            format!("is served by {holder}{}", if master.is_none() { " (health unknown)" } else { "" });
+        let mut held = format!("is {}", self.status.holder_phrase(holder));
+        if master.is_none() && self.status.verification != Verification::Verified {
+            held += " (health unknown)";
+        }
 
         if backups.iter().any(|backup| backup.member.is_master()) {
-            self.conclude(VipVerdict::StandbyUnknown, &format!("{served}, which has just taken over"));
+            self.conclude(VipVerdict::StandbyUnknown, &format!("{held}, which has just taken over"));
         } else if let Some(standbys) = self.describe_standbys(backups) {
-            self.conclude(VipVerdict::Served, &(served + &standbys));
+            self.conclude(VipVerdict::Served, &(held + &standbys));
             self.add_degraded(backups);
         } else if self.cluster.is_listed() {
             self.no_standby(master, backups);
         } else {
             self.conclude(
                 VipVerdict::StandbyUnknown,
-                &format!("{served}; the standby is unknown without `nodes`"),
+                &format!("{held}; the standby is unknown without `nodes`"),
             );
         }
     }
 
-    /// Returns the end of the sentence for a VIP that is served, or `None` if a standby is missing.
+    /// Returns the end of the sentence for a VIP that has a master, or `None` if a standby is missing.
     fn describe_standbys(&self, backups: &[ClassifiedBackup<'_>]) -> Option<String> {
         let mut standbys = Vec::new();
         let mut reservations = Vec::new();
@@ -286,9 +366,22 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     fn no_master(&mut self) {
-        let mut text = format!("is on no node: {}", self.describe_nodes());
         // A firewall may hide the adverts of a node that gives no report.
         let is_certain = self.cluster.is_listed() && self.cluster.is_complete();
+        for member in self.router.members() {
+            if !is_certain && let Some(link) = &member.report.silent_link {
+                return self.adverts_missing(member, link);
+            }
+        }
+        if self
+            .router
+            .members()
+            .all(|member| member.report.silent_link.as_ref().is_some_and(|link| link.is_new))
+        {
+            return self.not_held_yet();
+        }
+
+        let mut text = format!("is on no node: {}", self.describe_nodes());
         if !is_certain {
             text += "; no adverts arrive from another node";
         }
@@ -296,6 +389,33 @@ impl<'a> VerdictBuilder<'a> {
         let finding =
             self.finding(FindingKind::NoMaster, self.router.members().map(|member| member.node), &text);
         self.add(VipVerdict::NoMaster, finding, Some(self.no_master_advice(is_certain)));
+    }
+
+    /// Concludes for a sync group member that hears the master only through the other members. A group moves as a whole,
+    /// so that master probably has these VIPs too.
+    fn adverts_missing(&mut self, member: Member<'_>, link: &SilentLink) {
+        let on_link = link.interface.as_ref().map(|name| format!(" on {name}")).unwrap_or_default();
+        let text = format!(
+            "has an unknown master: {} is MASTER of its sync group, but {} does not hear it{on_link}",
+            link.group_master,
+            self.cluster.label(member.node)
+        );
+        let finding = self.finding(FindingKind::AdvertsMissing, [member.node], &text);
+        if self.cluster.is_local(member.node) {
+            self.add_problem(Code::AdvertsMissing, &finding, None);
+        }
+        self.add(VipVerdict::Unknown, finding, Some(Code::AdvertsMissing.remedy().to_owned()));
+    }
+
+    /// Concludes for a new sync group member that only backups have so far. No client can depend on its VIPs yet.
+    fn not_held_yet(&mut self) {
+        let text = "is on no node yet, because the MASTER of its sync group does not have the instance";
+        let nodes = self.router.members().map(|member| member.node);
+        // As for a new VIP that only backups have, the verdict `no_master` would trigger alert rules.
+        let finding = self.finding(FindingKind::MasterFailing, nodes, text);
+        let remedy = Some(ADD_TO_GROUP_MASTER.to_owned());
+        self.add_problem(Code::NoMaster, &finding, remedy.clone());
+        self.add(VipVerdict::MasterFailing, finding, remedy);
     }
 
     fn no_master_advice(&self, is_certain: bool) -> String {
@@ -312,8 +432,7 @@ impl<'a> VerdictBuilder<'a> {
         }
 
         let advice = if self.router.members().any(|member| waits_for_sync_group(member.report)) {
-            "Add the instance on the node that is MASTER of its sync group. If that node already has it, run \
-             `vrrpd doctor`."
+            ADD_TO_GROUP_MASTER
         } else if self.router.members().all(|member| member.report.fails_only_role_checks()) {
             "Give one node the role, so that its check with `selects_role` passes."
         } else {
@@ -352,6 +471,13 @@ impl<'a> VerdictBuilder<'a> {
 /// Whether nothing but its sync group keeps a backup from taking over.
 fn waits_for_sync_group(backup: &InstanceReport) -> bool {
     backup.no_master && backup.is_electable() && backup.waits_for.is_none() && backup.services.is_empty()
+}
+
+/// Whether a master has a failure that can only have lowered its priority, because it would otherwise be in FAULT.
+fn has_lowered_priority(master: &InstanceReport) -> bool {
+    master
+        .unexpected_failures()
+        .any(|failure| matches!(failure, Failure::Check(_) | Failure::TrackedProcess(_)))
 }
 
 fn repair_advice(master: &InstanceReport, label: &str) -> String {

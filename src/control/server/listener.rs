@@ -21,7 +21,7 @@ use super::limits::{ConnectionGuard, Peer};
 use super::poll::Needs;
 use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
-use crate::api::{self, ErrorBody, ErrorCode, HealthEvent, InstanceState, Node, WaitCondition};
+use crate::api::{self, ErrorBody, ErrorCode, HealthEvent, InstanceState, Node, Verification, WaitCondition};
 use crate::privacy::{Client, Reveal};
 use crate::{metrics, web};
 
@@ -336,9 +336,14 @@ fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -
     // A hold that has no effect is no problem, and never ends.
     let mut problems = node.health.iter().flat_map(|health| &health.problems);
     let is_held = problems.any(|problem| problem.code.is(Code::SwitchoverHold));
+    // In a sync group, one member may have the only client probe.
+    let mut verifications = node.vips.iter().map(|vip| &vip.verification);
+    let is_verified = verifications.clone().any(|one| *one == Verification::Verified)
+        && verifications.all(|one| matches!(one, Verification::Verified | Verification::Unverified));
     node.instances.iter().all(|instance| match condition {
         WaitCondition::State(state) => instance.state == *state,
         WaitCondition::Served => instance.master.is_some(),
+        WaitCondition::Verified => is_verified,
         WaitCondition::Settled => {
             let is_faulty =
                 instance.state == InstanceState::Fault && !role_faults.contains(instance.name.as_str());

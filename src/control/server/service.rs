@@ -9,7 +9,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout};
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
-use vrrpd_proto::vrrp::RejectedAdvert;
+use vrrpd_proto::vrrp::{NodeAlert, RejectedAdvert};
 
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
@@ -90,7 +90,7 @@ impl ControlService {
             self.publish_change(&transition);
         }
         self.invalidate();
-        if self.cache().nodes.is_enabled() {
+        if self.cache().monitors_verdicts() {
             self.polls.nodes.request();
         }
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
@@ -193,7 +193,9 @@ impl ControlService {
     }
 
     /// Stores the health problems that the supervisor has collected for a poll that began at `started`.
-    pub fn problems_polled(&self, started: Instant, problems: Vec<Problem>) {
+    pub fn problems_polled(&self, started: Instant, mut problems: Vec<Problem>) {
+        // The supervisor knows an outage only from the last periodic poll. The current verdict replaces that.
+        problems.retain(|problem| NodeAlert::of_outage(problem.code()).is_none());
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         let hashes = problems.iter().map(|problem| hasher.hash_one((problem.code(), &problem.object().name)));
         let (hash, previous) = (hashes.fold(0, u64::wrapping_add), self.problem_digest.get());

@@ -21,6 +21,7 @@ use super::nodes::PolledNodes;
 use super::servers::ServerCache;
 use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
+use super::verdict_problems::VerdictProblems;
 use crate::api::{
     BfdProblem, BfdSession, Change, HistoryState, Instance, InstanceState, Selector, Takeover, Timestamp,
     WallClock,
@@ -54,6 +55,7 @@ pub struct StateCache {
     pub nodes: PolledNodes,
     pub(super) overview: OverviewCache,
     pub node_alerts: RaisedAlerts,
+    pub(super) verdict_problems: VerdictProblems,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
@@ -167,9 +169,14 @@ impl StateCache {
     }
 
     /// Whether the control process must keep running while no client is connected, as it must for SNMP, D-Bus
-    /// and `nodes`.
+    /// and alerts.
     pub fn is_always_needed(&self) -> bool {
         self.description.is_always_needed
+    }
+
+    /// Whether the verdicts on the VIPs must be reported to the supervisor periodically.
+    pub fn monitors_verdicts(&self) -> bool {
+        self.description.monitors_verdicts
     }
 
     pub fn instance_count(&self) -> usize {
@@ -322,6 +329,12 @@ impl StateCache {
         before.map_or((self.clock.at(status.since), status.reason.code()), |last| (last.at, &last.reason))
     }
 
+    /// Returns when the instance `name` entered its VRRP state.
+    pub(super) fn state_entered(&self, name: &str) -> Option<Timestamp> {
+        let (status, _) = self.statuses.get(name)?;
+        Some(self.entered(name, status).0)
+    }
+
     /// Iterates over the instances in configuration order, skipping those whose status has not been reported
     /// yet.
     pub(crate) fn instances(&self) -> impl Iterator<Item = (&InstanceDescription, &InstanceStatus)> {
@@ -423,6 +436,11 @@ impl StateCache {
     /// Iterates over the state change counters as (instance name, new state, reason, count).
     pub(crate) fn transitions(&self) -> impl Iterator<Item = (&str, &str, &'static str, u64)> {
         self.transitions.iter().map(|((name, to, reason), count)| (&**name, to.as_str(), *reason, *count))
+    }
+
+    /// Whether the instance `name` has ever become MASTER for `reason`.
+    pub(crate) fn has_counted_takeover(&self, name: &str, reason: &'static str) -> bool {
+        self.transitions.contains_key(&(name.into(), InstanceState::Master, reason))
     }
 
     pub(crate) fn clock(&self) -> WallClock {

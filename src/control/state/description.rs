@@ -46,8 +46,10 @@ pub struct Description {
     pub(crate) traps: bool,
     /// Whether KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(crate) instance_traps: bool,
-    /// Whether the control process must keep running without clients, as it must for SNMP, D-Bus and `nodes`.
+    /// Whether the control process must keep running without clients, as it must for SNMP, D-Bus and alerts.
     pub(crate) is_always_needed: bool,
+    /// See [`Model::monitors_verdicts`].
+    pub(super) monitors_verdicts: bool,
     /// The D-Bus settings, or `None` if D-Bus is disabled.
     pub(crate) message_bus: Option<BusSettings>,
     /// What other nodes compare with their own settings, including the `nodes` line.
@@ -166,7 +168,8 @@ impl Description {
             objects: snmp::objects(model, node),
             traps: model.global.snmp.traps,
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
-            is_always_needed: model.global.always_answers(),
+            is_always_needed: model.always_needs_control_process(),
+            monitors_verdicts: model.monitors_verdicts(),
             message_bus: bus.enabled.then(bus_settings),
             settings: NodeSettings::of(model),
         }

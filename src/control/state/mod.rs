@@ -18,6 +18,7 @@ mod server_history;
 mod servers;
 mod status_view;
 mod updates;
+mod verdict_problems;
 
 pub use cache::state_number;
 pub(crate) use cache::{STATES, StateCache, family_name};

@@ -1,18 +1,22 @@
-//! Builds the API form of health checks, tracked files, tracked processes and BFD sessions.
+//! Builds the API form of health checks, client probes, tracked files, tracked processes and BFD sessions.
 
 use std::collections::HashSet;
 
 use vrrpd_model::text::Redacted;
-use vrrpd_proto::track::RunResult;
+use vrrpd_proto::track::{ClientProbeState, RunResult};
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::updates::TrackScriptStatus;
-use crate::api::{Check, CheckState, Monitors, TrackFile, TrackProcess, VirtualServer, WallClock};
+use crate::api::{
+    Check, CheckState, ClientProbe, Monitors, TrackFile, TrackProcess, VirtualServer, WallClock,
+};
 
 /// Returns all tracked objects of the node.
 pub(super) fn all(cache: &StateCache) -> Monitors {
-    select(cache, |_| true)
+    let mut monitors = select(cache, |_| true);
+    monitors.client_probes = client_probes(cache, &cache.description().instances);
+    monitors
 }
 
 /// Returns the objects that `instances` track, and the BFD sessions that the real servers of `servers` check.
@@ -32,6 +36,7 @@ pub(super) fn tracked_by(
     let mut monitors = select(cache, |script| tracked.has_script(script));
     monitors.track_files.retain(|file| tracked.files.contains(&file.name));
     monitors.track_processes.retain(|process| tracked.processes.contains(&process.name));
+    monitors.client_probes = client_probes(cache, instances.iter().copied());
     monitors.bfd_sessions.retain(|session| tracked.sessions.contains(&session.name));
     monitors
 }
@@ -82,7 +87,30 @@ fn select(cache: &StateCache, is_wanted: impl Fn(&TrackScriptStatus) -> bool) ->
             .map(|(name, &(count, quorum_met))| TrackProcess { name: name.clone(), count, quorum_met })
             .collect(),
         bfd_sessions: cache.bfd_sessions(),
+        client_probes: Vec::new(),
     }
+}
+
+fn client_probes<'a>(
+    cache: &StateCache,
+    instances: impl IntoIterator<Item = &'a InstanceDescription>,
+) -> Vec<ClientProbe> {
+    let mut probes = Vec::new();
+    for instance in instances {
+        let Some(probe) = cache.status_of(instance).and_then(|status| status.client_probe.as_ref()) else {
+            continue;
+        };
+        let detail = match &probe.state {
+            ClientProbeState::Paused(reason) => reason.to_string(),
+            ClientProbeState::Pending(None) => "no result yet".to_owned(),
+            ClientProbeState::Pending(Some(error)) => format!("not counted yet: {error}"),
+            ClientProbeState::Passing => "succeeded".to_owned(),
+            ClientProbeState::Failing(error) => error.to_string(),
+        };
+        let (state, since) = ((&probe.state).into(), cache.clock().at(probe.since));
+        probes.push(ClientProbe { name: instance.name.clone(), state, since, detail });
+    }
+    probes
 }
 
 fn check(script: &TrackScriptStatus, clock: WallClock) -> Check {

@@ -46,6 +46,8 @@ pub struct RaisedAlerts(HashMap<Identity, Vec<RaisedAlert>>);
 
 impl RaisedAlerts {
     pub fn set(&mut self, mut alerts: Vec<RaisedAlert>) {
+        // An outage is shown as a problem, but is no conflict with another host.
+        alerts.retain(|alert| !alert.condition.kind.is_outage());
         alerts.sort_by_key(|alert| alert.condition.kind);
         self.0 = HashMap::new();
         for alert in alerts {

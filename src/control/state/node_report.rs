@@ -10,6 +10,7 @@ use vrrpd_proto::health::{Code, Failure, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
+use vrrpd_proto::track::ClientProbeState;
 use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 
 use super::cache::StateCache;
@@ -18,7 +19,7 @@ use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
 use crate::api::{SCHEMA, Timestamp};
-use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
+use crate::nodes::{CheckReport, ClientProbeReport, InstanceReport, NodeReport, ServiceReport, SilentLink};
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
 /// fail, and a backup needs a master down interval to preempt.
@@ -155,6 +156,8 @@ pub(crate) fn node_report<'a>(
             role_checks,
             waits_for: waits_for(status),
             services,
+            client_probe: client_probe(status),
+            silent_link: silent_link(described, status),
         });
     }
 
@@ -171,6 +174,24 @@ pub(crate) fn node_report<'a>(
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.
     report.escaped()
+}
+
+fn client_probe(status: &InstanceStatus) -> Option<ClientProbeReport> {
+    let state = &status.client_probe.as_ref()?.state;
+    let error = match state {
+        ClientProbeState::Paused(_) => return None,
+        ClientProbeState::Pending(_) | ClientProbeState::Passing => String::new(),
+        ClientProbeState::Failing(error) => error.to_string(),
+    };
+    Some(ClientProbeReport { state: state.into(), error })
+}
+
+fn silent_link(described: &InstanceDescription, status: &InstanceStatus) -> Option<SilentLink> {
+    Some(SilentLink {
+        group_master: status.group_master?,
+        interface: described.interface.clone(),
+        is_new: status.last_master.is_none() && status.counters.became_master == 0,
+    })
 }
 
 fn is_in_maintenance(status: &InstanceStatus) -> bool {

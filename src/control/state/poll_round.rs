@@ -1,30 +1,60 @@
-//! Selects the findings about the cluster for which this node raises an alert if they last.
+//! Selects the outages, and the findings about the cluster, for which this node raises an alert if they last.
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
+use vrrpd_proto::health::Severity;
 use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::cache::StateCache;
 use super::identity::Identity;
 use super::node_alerts::{NodeCondition, PollRound};
-use crate::api::{VipStatus, VipVerdict};
+use crate::api::{Verification, VipStatus, VipVerdict};
 use crate::nodes::{Assessment, Finding, FindingKind, NodeReport, NodeView};
 
-/// Returns what the last replies of the other nodes show. This node's cached status must be up to date.
+/// Returns what the verdicts and the last replies of the other nodes show. This node's cached status must be up to date.
 pub(crate) fn poll_round(cache: &StateCache) -> PollRound {
     let views = cache.node_views();
+    let mut round = cluster_round(cache, &views);
+    let vips = cache.vips();
+    // This dates the problems of the verdicts.
+    cache.verdict_problems.list(cache, &vips, &[]);
+    for ((described, _), vip) in cache.instances().zip(&vips) {
+        add_outages(&mut round, described.identity, vip, first_peer(&views));
+    }
+    round
+}
+
+/// Returns what only the replies of the other nodes show, which is nothing without `nodes`.
+fn cluster_round(cache: &StateCache, views: &[NodeView]) -> PollRound {
     let Some(own) = views.iter().find(|view| view.is_local()).and_then(NodeView::report) else {
         return PollRound::default();
     };
 
     let identities = identities_by_name(cache, own);
-    let assessment = Assessment::of(&views);
+    let assessment = Assessment::of(views);
 
     PollRound {
-        conditions: conditions(cache, &identities, assessment.findings, &views),
-        unknown: nodes_without_report(&views),
+        conditions: conditions(cache, &identities, assessment.findings, views),
+        unknown: nodes_without_report(views),
         unresolved: unresolved(cache, &identities, &assessment.vips),
+    }
+}
+
+fn add_outages(round: &mut PollRound, instance: Identity, vip: &VipStatus, peer: Option<IpAddr>) {
+    for problem in vip.problems.iter().filter(|problem| problem.severity == Severity::Critical) {
+        if let Some(kind) = NodeAlert::of_outage(problem.code) {
+            round.conditions.push(NodeCondition { instance, kind, peer, sentence: problem.cause.clone() });
+        }
+    }
+
+    // After an upgrade of the observer, its failures do not count for a while. A pager must not receive a recovery.
+    if vip.verification == Verification::Pending {
+        round.unresolved.push((instance, NodeAlert::ClientProbeFailed));
+    }
+    // A service in a crash loop recovers briefly, and its next failure is only a warning at first.
+    if vip.verdict == VipVerdict::MasterFailing {
+        round.unresolved.push((instance, NodeAlert::MasterFailing));
     }
 }
 
@@ -108,8 +138,13 @@ fn alert_for(finding: &Finding) -> Option<NodeAlert> {
         FindingKind::SplitBrain => Some(NodeAlert::SplitBrain),
         FindingKind::NoStandby => Some(NodeAlert::NoStandby),
         FindingKind::ConfigDrift => Some(NodeAlert::ConfigDrift),
+        FindingKind::MasterUnreachable => Some(NodeAlert::MasterUnreachable),
+        // The alerts for outages come from the verdicts, which need no `nodes` line.
         FindingKind::NoMaster
         | FindingKind::ServiceDown
+        | FindingKind::ClientProbeFailed
+        | FindingKind::ObserverFailing
+        | FindingKind::AdvertsMissing
         | FindingKind::MasterFailing
         | FindingKind::UnknownNode
         | FindingKind::NodeDegraded

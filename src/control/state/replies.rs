@@ -56,10 +56,7 @@ impl StateCache {
             }
             Some(_) => {
                 let names = names_of(&instances, &virtual_servers);
-                (
-                    self.health_of(&names).with_outages(&vips),
-                    monitors::tracked_by(self, &described, &virtual_servers),
-                )
+                (self.health_of(&names, &vips), monitors::tracked_by(self, &described, &virtual_servers))
             }
         };
 
@@ -184,21 +181,21 @@ impl StateCache {
 
     /// Returns the node's verdict and all its problems.
     pub(crate) fn health(&self, vips: &[VipStatus]) -> Health {
-        self.graded(self.problems().iter()).with_outages(vips)
+        self.graded(self.problems().iter(), vips)
     }
 
     /// Returns the problems that affect one of `names` or the whole node.
-    fn health_of(&self, names: &HashSet<&str>) -> Health {
+    fn health_of(&self, names: &HashSet<&str>, vips: &[VipStatus]) -> Health {
         let problems = self.problems().iter();
         let problems = problems.filter(|one| {
             one.affects().is_empty() || one.affects().iter().any(|name| names.contains(&**name))
         });
-        self.graded(problems)
+        self.graded(problems, vips)
     }
 
-    /// Converts `problems` to their API form. A virtual server that cannot balance is only a warning while this node is
-    /// BACKUP for its VIP, because it gets no traffic.
-    fn graded<'a>(&self, problems: impl Iterator<Item = &'a health::Problem>) -> Health {
+    /// Converts `problems` to their API form, and adds those of `vips`. A virtual server that cannot balance is only a
+    /// warning while this node is BACKUP for its VIP, because it gets no traffic.
+    fn graded<'a>(&self, problems: impl Iterator<Item = &'a health::Problem>, vips: &[VipStatus]) -> Health {
         let idle_vips = LazyCell::new(|| IdleVips::of(self));
         let mut graded = Vec::new();
         for problem in problems {
@@ -209,6 +206,7 @@ impl StateCache {
             }
             graded.push(shown);
         }
+        graded.extend(self.verdict_problems.list(self, vips, &graded));
         Health::new(graded)
     }
 

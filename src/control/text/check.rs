@@ -4,12 +4,10 @@ use vrrpd_model::text::visible;
 
 use super::format::count;
 use super::legacy;
-use crate::api::{Health, InstanceState, Node, Problem, Verdict, VipStatus};
+use crate::api::{Health, InstanceState, Node, Problem, Verdict};
 
 /// Limit on the problems that the line names.
 const MAX_PROBLEMS: usize = 30;
-/// Limit on the critical verdicts that the line names.
-const MAX_OUTAGES: usize = 3;
 /// Once the listed problems take this many bytes, further ones get only their code and object. Monitoring systems truncate
 /// long lines, which would cut off the performance data.
 const MAX_LEN_WITH_CAUSES: usize = 700;
@@ -22,7 +20,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     let health = legacy::health(node);
     let mut parts = unmet_expectations(node, expected);
     let verdict = if parts.is_empty() { health.verdict } else { Verdict::Critical };
-    parts.extend(problems(&health, &node.vips));
+    parts.extend(problems(&health));
 
     let (mut summary, mut performance_data) = (Vec::new(), String::new());
     for state in [InstanceState::Master, InstanceState::Backup, InstanceState::Fault] {
@@ -57,61 +55,22 @@ fn unmet_expectations(node: &Node, expected: &[(String, String)]) -> Vec<String>
     expected.iter().filter_map(unmet).collect()
 }
 
-/// A problem or a critical verdict, as the line names it.
-struct Entry<'a> {
-    code: &'a str,
-    name: &'a str,
-    cause: &'a str,
-}
-
-/// Lists the critical problems, the outages that are not among them, and then the warnings.
-fn problems(health: &Health, vips: &[VipStatus]) -> Vec<String> {
-    let listed = health.listed(MAX_PROBLEMS);
-    let outages = unlisted_outages(vips, &listed);
-    let total = health.problems.len() + outages.len();
-
-    let mut entries = Vec::new();
-    for problem in &listed {
-        entries.push(Entry {
-            code: problem.code.as_str(),
-            name: &problem.object.name,
-            cause: &problem.cause,
-        });
-    }
-    let first_warning =
-        listed.partition_point(|problem| Verdict::from(problem.severity) == Verdict::Critical);
-    entries.splice(first_warning..first_warning, outages.into_iter().take(MAX_OUTAGES));
-
-    let mut parts = format_entries(&entries);
-    let omitted = total - parts.len();
-    if omitted > 0 {
-        parts.push(format!("{omitted} more"));
-    }
-    parts
-}
-
-/// Returns the critical verdicts whose code none of the `listed` problems has.
-fn unlisted_outages<'a>(vips: &'a [VipStatus], listed: &[&Problem]) -> Vec<Entry<'a>> {
-    let mut outages = Vec::new();
-    for vip in vips {
-        let code = vip.verdict.as_str();
-        if vip.severity == Verdict::Critical && listed.iter().all(|problem| problem.code.as_str() != code) {
-            outages.push(Entry { code, name: &vip.name, cause: &vip.message });
-        }
-    }
-    outages
-}
-
-fn format_entries(entries: &[Entry<'_>]) -> Vec<String> {
+/// Lists the problems, the most severe first.
+fn problems(health: &Health) -> Vec<String> {
     let mut parts = Vec::new();
     let mut length = 0;
-    for Entry { code, name, cause } in entries {
-        let mut part = format!("{code} {}", truncated(name, MAX_NAME_LEN));
+    for Problem { code, object, cause, .. } in health.listed(MAX_PROBLEMS) {
+        let mut part = format!("{code} {}", truncated(&object.name, MAX_NAME_LEN));
         if length < MAX_LEN_WITH_CAUSES {
             part += &format!(": {}", truncated(cause, MAX_CAUSE_LEN));
         }
         length += part.len();
         parts.push(part);
+    }
+
+    let omitted = health.problems.len() - parts.len();
+    if omitted > 0 {
+        parts.push(format!("{omitted} more"));
     }
     parts
 }

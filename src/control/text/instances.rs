@@ -7,18 +7,22 @@ use vrrpd_proto::takeover::fence::describe_wait;
 use super::format::duration;
 use super::state_tones::StateTones;
 use super::style::{Style, Tone};
-use super::table::{Cell, align};
+use super::table::{self, Cell, align_with_notes};
 use super::{admin, services};
 use crate::api::{Instance, InstanceState, Node};
+
+const HEADER: [&str; 8] = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID"];
+/// The number of columns that even a narrow terminal shows. The others only repeat the configuration.
+const ESSENTIAL_COLUMNS: usize = 6;
 
 pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     if node.instances.is_empty() {
         return String::new();
     }
 
-    let header = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID", ""];
     let state_tones = StateTones::of_node(node);
-    let mut rows = vec![Vec::from(header.map(Cell::heading))];
+    let mut rows = vec![Vec::from(HEADER.map(Cell::heading))];
+    let mut all_notes = vec![String::new()];
     for instance in &node.instances {
         let mut row = vec![
             Cell::new(instance.name.clone(), Tone::Plain),
@@ -29,31 +33,50 @@ pub(super) fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
         ];
         row.extend(details(instance, now).map(|text| Cell::new(text, Tone::Plain)));
         rows.push(row);
+        all_notes.push(notes(instance).join(", "));
     }
-    align(&rows, style)
+
+    if let Some(width) = style.width() {
+        drop_columns_to_fit(&mut rows, width);
+    }
+    align_with_notes(&rows, &all_notes, style)
+}
+
+fn drop_columns_to_fit(rows: &mut [Vec<Cell>], width: usize) {
+    for columns in (ESSENTIAL_COLUMNS..HEADER.len()).rev() {
+        if table::width(rows) <= width {
+            return;
+        }
+        for row in rows.iter_mut() {
+            row.truncate(columns);
+        }
+    }
 }
 
 /// Returns the cells after the name and the state.
-fn details(instance: &Instance, now: DateTime<Utc>) -> [String; 7] {
+fn details(instance: &Instance, now: DateTime<Utc>) -> [String; 6] {
     let master = match &instance.master {
         None => "-".to_owned(),
         Some(master) if master.is_self => "this node".to_owned(),
         Some(master) => format!("{} ({})", master_address(instance), master.priority),
     };
-    let address = match &instance.addresses[..] {
-        [] => "-".to_owned(),
-        [only] => only.address.clone(),
-        [first, more @ ..] => format!("{} +{}", first.address, more.len()),
-    };
     [
         duration(now - instance.since.0),
         priority(instance),
         master,
-        address,
+        vip_summary(instance).unwrap_or_else(|| "-".to_owned()),
         instance.interface.as_deref().unwrap_or("-").to_owned(),
         instance.vrid.to_string(),
-        notes(instance).join(", "),
     ]
+}
+
+/// Formats the first VIP, and the number of further ones.
+pub(crate) fn vip_summary(instance: &Instance) -> Option<String> {
+    match &instance.addresses[..] {
+        [] => None,
+        [only] => Some(only.address.clone()),
+        [first, more @ ..] => Some(format!("{} +{}", first.address, more.len())),
+    }
 }
 
 pub(crate) fn master_address(instance: &Instance) -> String {

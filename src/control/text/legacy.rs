@@ -1,21 +1,55 @@
-//! Derives problems from the status of a daemon that predates the health model.
+//! Derives problems from the status of an older daemon, which lists none or not all of them.
 //!
 //! A package upgrade replaces the command line before the daemon, and `status --check` must not report OK for a
 //! broken node in between. No other view code derives problems.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use chrono::Utc;
 use vrrpd_proto::health::{Code, ObjectKind, Severity};
 
 use crate::api::{
     ConflictKind, Health, Instance, InstanceState, Node, Problem, RealServerState, ReportedServiceState,
-    Timestamp, VirtualServer,
+    Timestamp, Verdict, Verification, VirtualServer,
 };
 
 /// Returns the health that the daemon reported, or else derives it.
 pub(super) fn health(node: &Node) -> Cow<'_, Health> {
-    node.health.as_ref().map_or_else(|| Cow::Owned(node_health(node)), Cow::Borrowed)
+    let Some(health) = &node.health else { return Cow::Owned(node_health(node)) };
+    let outages = unlisted_outages(node, health);
+    if outages.is_empty() {
+        return Cow::Borrowed(health);
+    }
+    Cow::Owned(Health::new([health.problems.clone(), outages].concat()))
+}
+
+/// Returns a problem for each critical verdict that has none, as in the status of 1.0.0.
+fn unlisted_outages(node: &Node, health: &Health) -> Vec<Problem> {
+    let mut listed = HashSet::new();
+    for problem in &health.problems {
+        listed.extend(problem.affects.iter().map(|name| (problem.code.as_str(), name)));
+    }
+
+    let mut outages = Vec::new();
+    for vip in node.vips.iter().filter(|vip| vip.severity == Verdict::Critical) {
+        // The verdict `master_failing` also stands for `client_probe_failed`.
+        let is_listed =
+            listed.contains(&(vip.verdict.as_str(), &vip.name)) || vip.verification == Verification::Failed;
+        let code = Code::from_name(vip.verdict.as_str()).unwrap_or(Code::MasterFailing);
+        if !is_listed {
+            let usual = Problem::new(
+                code,
+                ObjectKind::Instance,
+                &vip.name,
+                Timestamp(Utc::now()),
+                vip.message.clone(),
+            );
+            let remedy = vip.remedy.clone().unwrap_or(usual.remedy);
+            outages.push(Problem { affects: vec![vip.name.clone()], remedy, ..usual });
+        }
+    }
+    outages
 }
 
 fn node_health(node: &Node) -> Health {

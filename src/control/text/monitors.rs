@@ -1,4 +1,4 @@
-//! Formats the tables of health checks, tracked files, tracked processes and BFD sessions.
+//! Formats the tables of health checks, client probes, tracked files, tracked processes and BFD sessions.
 
 use chrono::{DateTime, Utc};
 use vrrpd_proto::health::Code;
@@ -6,13 +6,16 @@ use vrrpd_proto::health::Code;
 use super::format::{duration, paragraphs};
 use super::style::Style;
 use super::table::columns;
-use crate::api::{BfdSession, Check, CheckState, Monitors, TrackProcess};
+use crate::api::{BfdSession, Check, CheckState, ClientProbe, Monitors, TrackProcess};
 use crate::diagnosis::Diagnosis;
 
 pub(super) fn tables(monitors: &Monitors, now: DateTime<Utc>, style: Style) -> String {
     let check = |check: &Check| {
         let since = check.since.map_or("-".to_owned(), |since| duration(now - since.0));
         [check.name.clone(), check.state.to_string(), since, result_with_output(check)]
+    };
+    let client_probe = |one: &ClientProbe| {
+        [one.name.clone(), one.state.to_string(), duration(now - one.since.0), one.detail.clone()]
     };
     let files = monitors.track_files.iter().map(|file| [file.name.clone(), file.value.to_string()]);
     let process =
@@ -23,6 +26,11 @@ pub(super) fn tables(monitors: &Monitors, now: DateTime<Utc>, style: Style) -> S
     };
     paragraphs([
         columns(["CHECK", "STATE", "SINCE", "LAST RESULT"], monitors.checks.iter().map(check), style),
+        columns(
+            ["CLIENT PROBE", "STATE", "SINCE", "DETAIL"],
+            monitors.client_probes.iter().map(client_probe),
+            style,
+        ),
         columns(["TRACKED FILE", "VALUE"], files, style),
         columns(["TRACKED PROCESS", "STATE", "COUNT"], monitors.track_processes.iter().map(process), style),
         columns(

@@ -14,13 +14,12 @@ pub(super) const MAX_CAUSES: usize = 20;
 /// Formats the line that opens `vrrpd status`, such as `lb1: WARNING, 1 problem`.
 pub(super) fn verdict(node: &str, verdict: Verdict, diagnosis: &Diagnosis<'_>, style: Style) -> String {
     let label = style.paint(Tone::of_verdict(verdict), verdict.label());
-    format!("{}: {label}, {}\n", style.paint(Tone::Heading, &visible(node)), summary(verdict, diagnosis))
+    format!("{}: {label}, {}\n", style.paint(Tone::Heading, &visible(node)), summary(diagnosis))
 }
 
 /// Counts the problems. A cause with its consequences is one problem.
-pub(crate) fn summary(verdict: Verdict, diagnosis: &Diagnosis<'_>) -> String {
+pub(crate) fn summary(diagnosis: &Diagnosis<'_>) -> String {
     match diagnosis.causes.len() + diagnosis.omitted {
-        0 if verdict != Verdict::Ok => "clients are affected".to_owned(),
         0 => "no problems".to_owned(),
         number => count(number, "problem"),
     }
@@ -38,7 +37,7 @@ pub(super) fn list(diagnosis: &Diagnosis<'_>, now: DateTime<Utc>, style: Style) 
 
 fn paragraph(cause: &RootCause<'_>, now: DateTime<Utc>, style: Style) -> String {
     let problem = cause.problem();
-    let mut text = first_line(problem, style);
+    let mut text = first_line(cause, style);
     text += &style.field("Action", cause.remedy());
     if let Some(alternative) = cause.alternative() {
         text += &style.field("Or", alternative);
@@ -57,11 +56,11 @@ fn paragraph(cause: &RootCause<'_>, now: DateTime<Utc>, style: Style) -> String 
 }
 
 /// Formats the severity and the cause, which is aligned with the fields below it.
-fn first_line(problem: &Problem, style: Style) -> String {
-    let verdict = Verdict::from(problem.severity);
+fn first_line(cause: &RootCause<'_>, style: Style) -> String {
+    let verdict = cause.severity();
     let label = verdict.label();
     // The color is added after wrapping, because its escape sequences take no space.
-    let lines = style.wrap(&format!("{label:<11}"), &visible(&problem.cause));
+    let lines = style.wrap(&format!("{label:<11}"), &visible(&cause.problem().cause));
     lines.replacen(label, &style.paint(Tone::of_verdict(verdict), label), 1)
 }
 

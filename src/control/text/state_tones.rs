@@ -10,7 +10,7 @@ use crate::api::{ClusterStatus, InstanceState, Node, Verdict, VipStatus, VipVerd
 pub(crate) struct StateTones<'a> {
     /// MASTER is no success for these instances.
     split_brains: HashSet<&'a str>,
-    /// FAULT is no failure for these instances: they are served and have no problem, as with `selects_role`.
+    /// FAULT is no failure for these instances: another node holds their VIPs and they have no problem, as with `selects_role`.
     healthy: HashSet<&'a str>,
 }
 

@@ -50,7 +50,7 @@ impl Style {
     /// No color and no wrapping, for pipes and files.
     pub const PLAIN: Self = Self { color: false, width: None };
 
-    /// Creates a style. Sentences are wrapped to `width` columns; table rows are never wrapped.
+    /// Creates a style. Sentences are wrapped to `width` columns, and tables are fitted to it where possible.
     pub fn new(color: bool, width: Option<usize>) -> Self {
         Self { color, width }
     }

@@ -35,7 +35,11 @@ impl Cell {
         Self::new(title.to_owned(), Tone::Heading)
     }
 
-    /// Creates the cell for a state as named in JSON, which is shown in uppercase and in color.
+    /// Creates a cell in the column `title`. A state is shown in uppercase and in color.
+    fn in_column(text: String, title: &str) -> Self {
+        if title == "STATE" { Self::state(text) } else { Self::new(text, Tone::Plain) }
+    }
+
     fn state(mut state: String) -> Self {
         let tone = Tone::of_state(&state);
         state.make_ascii_uppercase();
@@ -50,24 +54,56 @@ pub(super) fn columns<const N: usize>(
     rows: impl Iterator<Item = [String; N]>,
     style: Style,
 ) -> String {
-    let cell =
-        |(text, title)| if title == "STATE" { Cell::state(text) } else { Cell::new(text, Tone::Plain) };
+    let mut rows: Vec<[String; N]> = rows.collect();
+    if rows.is_empty() {
+        return String::new();
+    }
+
     let mut table = vec![Vec::from(header.map(Cell::heading))];
-    table.extend(rows.map(|row| row.into_iter().zip(header).map(cell).collect()));
-    if table.len() == 1 { String::new() } else { align(&table, style) }
+    for row in &rows {
+        let cells = row.iter().cloned().zip(header);
+        table.push(cells.map(|(text, title)| Cell::in_column(text, title)).collect());
+    }
+    if style.width().is_none_or(|limit| width(&table) <= limit) {
+        return align(&table, style);
+    }
+
+    // The last column has the free text, so it is laid out as notes.
+    let mut notes = vec![header.last().map(ToString::to_string).unwrap_or_default()];
+    notes.extend(rows.iter_mut().filter_map(|row| row.last_mut()).map(std::mem::take));
+    for row in &mut table {
+        row.pop();
+    }
+    align_with_notes(&table, &notes, style)
 }
 
 /// Formats rows of equal length in columns.
 pub(super) fn align(rows: &[Vec<Cell>], style: Style) -> String {
+    align_with_notes(rows, &[], style)
+}
+
+/// Like [`align`], and appends one of `notes` to each row. A note that is too long for the terminal goes below its row.
+pub(super) fn align_with_notes(rows: &[Vec<Cell>], notes: &[String], style: Style) -> String {
     let widths = column_widths(rows);
+    let note_column: usize = widths.iter().map(|width| width + GAP).sum();
     let mut text = String::new();
-    for row in rows {
+    for (index, row) in rows.iter().enumerate() {
         for (cell, width) in row.iter().zip(&widths) {
             text.push_str(&style.paint(cell.tone, &cell.text));
             text.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.width) + GAP));
         }
+
+        let note = notes.get(index).map(|note| visible(note)).unwrap_or_default();
+        let fits =
+            note.is_empty() || style.width().is_none_or(|width| note_column + note.chars().count() <= width);
+        if fits {
+            text.push_str(&note);
+        }
         text.truncate(text.trim_end_matches(' ').len());
         text.push('\n');
+        if !fits {
+            text += &style.wrap("  ", &note);
+        }
     }
     text
 }

@@ -3,9 +3,11 @@
 use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
 use vrrpd_model::config::MetricNames;
+use vrrpd_model::units::Priority;
+use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
 use vrrpd_proto::track::{RunEnd, RunResult};
-use vrrpd_proto::vrrp::{Reason, State};
+use vrrpd_proto::vrrp::{Fault, Reason, State};
 
 use super::*;
 use crate::api::{Change, ErrorBody, Explanation, HealthEvent, Node, json_line};
@@ -82,6 +84,36 @@ fn status_does_not_report_ok_for_a_daemon_that_sends_no_health() {
 }
 
 #[test]
+fn the_check_line_names_an_outage_for_which_the_daemon_lists_no_problem() {
+    let mut node = cache(vec![failed_check("haproxy")]).node(None).unwrap();
+    let expected = check(&node, &[]);
+    node.health.as_mut().unwrap().problems.retain(|problem| problem.code.is(Code::CheckFailed));
+    assert_eq!(check(&node, &[]), expected);
+    assert!(expected.0.starts_with("CRITICAL - master_failing web"), "{expected:?}");
+}
+
+#[test]
+fn the_status_fits_into_eighty_columns() {
+    let mut cache = cache(vec![failed_check("haproxy")]);
+    let status = InstanceStatus {
+        master: Some(([192, 168, 100, 102].into(), Priority::DEFAULT)),
+        faults: vec![Fault::NoSource],
+        ..instance_status(State::Backup)
+    };
+    cache.set_statuses(vec![("web".into(), status, Vec::new())]);
+    let failure = "http://127.0.0.1:8080/health failed: connection refused";
+    let last_result = Some(RunResult::of_probes(at(99), Some(failure.into())));
+    let check =
+        TrackScriptStatus { name: "haproxy".into(), passes: Some(false), last_result, ..Default::default() };
+    cache.set_global_status(GlobalStatus { scripts: vec![check], ..GlobalStatus::default() });
+
+    let node = cache.node(None).unwrap();
+    let text = table(&node, now(), Style::new(false, Some(80)));
+    assert!(text.lines().all(|line| line.len() <= 80), "{text}");
+    assert!(text.contains(failure) && text.contains(&node.instances[0].faults[0]), "{text}");
+}
+
+#[test]
 fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
     let cause = "http://127.0.0.1:8080/health returned 503";
     let mut cache = cache(vec![failed_check("haproxy").with_remedy("Repair the service.")]);
@@ -98,7 +130,7 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
     let node = cache.node(None).unwrap();
     let check = &node.monitors.checks[0];
     assert_eq!((&*check.detail, &*check.output, check.exit_status), (cause, "", None));
-    assert_eq!(node.health.as_ref().unwrap().problems[0].remedy, "Repair the service.");
+    assert_eq!(node.health.as_ref().unwrap().problems[1].remedy, "Repair the service.");
 }
 
 #[test]
@@ -137,22 +169,25 @@ fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     let text = table(&cache.node(None).unwrap(), now(), Style::new(false, Some(70)));
     insta::assert_snapshot!(text.replace(&format::time(cache.clock().at(at(59))), "TIME"), @r"
     node1: CRITICAL, 1 problem
-    web is held by a failing node: check haproxy is failing on node1
+    web is held by a failing node: check haproxy is failing on node1; no
+    backup has preempted its priority 150, so the `weight` is too small,
+    or the backups have `nopreempt` or fail too
 
-    WARNING    Check haproxy exited with status 7
+    CRITICAL   Check haproxy exited with status 7
       Action:  Repair the service that the `vrrp_script` checks. Run the
                script by hand to see its full output.
       Or:      If `vrrpd status` shows no problem on the other node, run
                `vrrpd switchover --release web` on node1.
+      Effect:  Lasting failure on the MASTER [master_failing]
       Affects: web
       Since:   TIME (00:00:41 ago)
       Code:    check_failed (check haproxy)
 
     db has an unknown master: node1 is BACKUP
 
-    NAME  STATE   SINCE     PRIORITY  MASTER     ADDRESS         INTERFACE  VRID
-    web   MASTER  00:01:40  150       this node  10.0.0.100/24   eth0       51
-    db    BACKUP  00:01:40  150       -          fe80::52/64 +1  eth0       52
+    NAME  STATE   SINCE     PRIORITY  MASTER     ADDRESS         INTERFACE
+    web   MASTER  00:01:40  150       this node  10.0.0.100/24   eth0
+    db    BACKUP  00:01:40  150       -          fe80::52/64 +1  eth0
 
     CHECK    STATE    SINCE     LAST RESULT
     haproxy  FAILING  00:00:41  exited with status 7: connection refused
@@ -199,7 +234,8 @@ fn the_check_line_lists_the_worst_problem_first_and_honors_expectations() {
             None,
             2,
             "CRITICAL - check_failed disk: Check disk exited with status 7; master_failing web: web is held by a \
-             failing node: check disk is failing on node1; config_error /etc/a.conf: Line 3 has an error",
+             failing node: check disk is failing on node1; no backup has preempted its priority 150, so the `weight` is \
+             too small, or the backups have `nopreempt` or fail too; config_error /etc/a.conf: Line 3 has an error",
         ),
     ] {
         let expected = expected.map(|(name, state)| (name.to_owned(), state.to_owned()));
@@ -217,7 +253,7 @@ fn thousands_of_problems_are_bounded_and_hide_no_other_code() {
     {
         assert!(view.len() < limit && view.contains("config_error"), "{view}");
     }
-    assert!(status.contains("and 4980 more") && line.contains("; 4970 more |"), "{status}{line}");
+    assert!(status.contains("and 4980 more") && line.contains("; 4971 more |"), "{status}{line}");
     assert!(metrics.contains("\nvrrpd_metrics_left_out 4744\n"), "{metrics}");
     assert_eq!(json.matches("\"check_failed\"").count(), 5000);
 }
@@ -235,7 +271,7 @@ fn names_and_causes_cannot_break_out_of_any_view() {
     let [_, line, _, json, page, _] = views;
     assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
     assert_eq!(
-        serde_json::from_str::<Value>(&json).unwrap()["health"]["problems"][0]["object"]["name"],
+        serde_json::from_str::<Value>(&json).unwrap()["health"]["problems"][1]["object"]["name"],
         name
     );
     assert!(page.contains("&lt;b&gt;&quot;} 1") && !page.contains("<b>\""), "{page}");
@@ -245,13 +281,13 @@ fn names_and_causes_cannot_break_out_of_any_view() {
 fn a_name_or_vip_selects_its_instances_with_their_problems_and_those_of_the_node() {
     let cache = cache(vec![failed_check("haproxy"), config_error()]);
     for (name, instances, problems) in [
-        ("web", &["web"][..], &["check_failed", "config_error"][..]),
-        ("10.0.0.100", &["web"], &["check_failed", "config_error"]),
-        ("10.0.0.100/24", &["web"], &["check_failed", "config_error"]),
+        ("web", &["web"][..], &["master_failing", "check_failed", "config_error"][..]),
+        ("10.0.0.100", &["web"], &["master_failing", "check_failed", "config_error"]),
+        ("10.0.0.100/24", &["web"], &["master_failing", "check_failed", "config_error"]),
         ("FD00:0:0::0100", &["db"], &["config_error"]),
         ("[fd00::100]", &["db"], &["config_error"]),
         ("fe80::52%eth0", &["db"], &["config_error"]),
-        ("site", &["web", "db"], &["check_failed", "config_error"]),
+        ("site", &["web", "db"], &["master_failing", "check_failed", "config_error"]),
     ] {
         let node = cache.node(Some(name)).unwrap();
         assert_eq!(node.instances.iter().map(|one| &*one.name).collect::<Vec<_>>(), instances, "{name}");

@@ -8,7 +8,8 @@ use crate::diagnosis::VipLine;
 
 pub(super) fn lines(lines: &[VipLine<'_>], style: Style) -> String {
     let mut text = String::new();
-    for line in lines {
+    // The paragraph of a cause has the same sentence.
+    for line in lines.iter().filter(|line| !line.is_cause) {
         let tone = if line.severity == Verdict::Ok { Tone::Plain } else { Tone::of_verdict(line.severity) };
         text += &style.paint(tone, style.wrap("", &visible(&line.text)).trim_end());
         text.push('\n');

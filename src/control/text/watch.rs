@@ -72,7 +72,7 @@ impl Watch {
         node.virtual_servers.retain(|server| self.is_selected(&server.name));
         node.vips.retain(|vip| self.instances.contains(&vip.name));
         if let Some(health) = node.health.take() {
-            node.health = Some(self.select_problems(health).with_outages(&node.vips));
+            node.health = Some(self.select_problems(health));
         }
         node
     }

@@ -66,9 +66,6 @@ pub(crate) fn document(
     health::verdict(&mut out, name, health.verdict, &diagnosis, node.as_ref());
     health::problems(&mut out, &diagnosis, now);
     if let Some(node) = &node {
-        let mut changes = cache.recent_changes(node, usize::MAX);
-        timeline::write(&mut out, audience, &node.instances, &changes, now);
-        changes.truncate(MAX_CHANGES);
         if let Some(cluster) = &cluster {
             nodes::write(&mut out, cluster, &diagnosis.findings, now);
         }
@@ -76,6 +73,10 @@ pub(crate) fn document(
         monitors::write(&mut out, &node.monitors, now);
         instances::services(&mut out, &node.instances);
         servers::write(&mut out, node, now);
+
+        let mut changes = cache.recent_changes(node, usize::MAX);
+        timeline::write(&mut out, audience, &node.instances, &changes, now);
+        changes.truncate(MAX_CHANGES);
         instances::changes(&mut out, &audience.view(changes));
     }
     out.element("\n<footer>vrrpd ", env!("CARGO_PKG_VERSION"), " &middot; updated ");

@@ -5,9 +5,10 @@ use vrrpd_proto::health::Code;
 
 use super::html::Html;
 use super::table::{TIME_FORMAT, badge, class, not_shown};
-use crate::api::{InstanceState, Node, Verdict};
+use crate::api::{Instance, InstanceState, Node, Verdict};
 use crate::diagnosis::{Diagnosis, RootCause, VipLine};
 use crate::text::format::duration;
+use crate::text::instances::vip_summary;
 use crate::text::state_tones::StateTones;
 use crate::text::{Tone, problems};
 
@@ -22,14 +23,15 @@ pub(super) fn verdict(
     out.element("<header class=\"", class(Tone::of_verdict(verdict)), "\">");
     out.element("<h1>", name, "</h1>");
     out.element("<p class=\"verdict\"><strong>", verdict.label(), "</strong> ");
-    out.element("", problems::summary(verdict, diagnosis), "</p><p class=\"counts\">");
+    out.element("", problems::summary(diagnosis), "</p><p class=\"counts\">");
     if let Some(node) = node {
         state_counts(out, node);
     }
     out.markup("</p>\n");
 
     for line in &diagnosis.vips {
-        vip_line(out, line);
+        let instance = node.and_then(|node| node.instances.iter().find(|one| Some(&*one.name) == line.name));
+        vip_line(out, line, instance);
     }
     out.markup("</header>\n");
 }
@@ -46,7 +48,7 @@ fn state_counts(out: &mut Html, node: &Node) {
     }
 }
 
-fn vip_line(out: &mut Html, line: &VipLine<'_>) {
+fn vip_line(out: &mut Html, line: &VipLine<'_>, instance: Option<&Instance>) {
     out.markup("<div class=\"vip\">");
     // An unknown master is no alarm, but must not look like a success.
     if line.severity != Verdict::Ok {
@@ -56,6 +58,9 @@ fn vip_line(out: &mut Html, line: &VipLine<'_>) {
     text_with_code(out, &line.text);
     out.markup("</p>");
 
+    if let Some(addresses) = instance.and_then(vip_summary) {
+        field(out, "VIP", &addresses);
+    }
     if let Some(detail) = line.detail {
         field(out, "Cause", detail);
     }
@@ -92,7 +97,7 @@ pub(super) fn problems(out: &mut Html, diagnosis: &Diagnosis<'_>, now: DateTime<
 
 fn card(out: &mut Html, cause: &RootCause<'_>, now: DateTime<Utc>) {
     let problem = cause.problem();
-    let verdict = Verdict::from(problem.severity);
+    let verdict = cause.severity();
     let tone = Tone::of_verdict(verdict);
     out.element("<li class=\"", class(tone), "\"><h3>");
     badge(out, tone, verdict.label());

@@ -1,4 +1,4 @@
-//! The sections of the status page for health checks, tracked files, tracked processes and BFD sessions.
+//! The sections of the status page for health checks, client probes, tracked files, tracked processes and BFD sessions.
 
 use chrono::{DateTime, Utc};
 
@@ -18,6 +18,13 @@ pub(super) fn write(out: &mut Html, monitors: &Monitors, now: DateTime<Utc>) {
             out.element("<samp>", &check.output, "</samp>");
         }
         out.markup("</td>");
+    });
+    let header = ["Instance", "State", "For", "Details"];
+    section(out, "Client probes", &header, &monitors.client_probes, |out, probe| {
+        name_cell(out, &probe.name, "");
+        state_cell(out, probe.state.as_str());
+        since_cell(out, Some(probe.since), now);
+        out.element("<td class=\"wide\">", &probe.detail, "</td>");
     });
     section(out, "Tracked files", &["File", "Value"], &monitors.track_files, |out, file| {
         name_cell(out, &file.name, "");

@@ -1,7 +1,7 @@
 //! Messages between the supervisor and the checker process.
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{Command, Scheduling, TlsClient, VrrpScript};
+use vrrpd_model::config::{Command, Scheduling, TlsClient};
 use vrrpd_proto::balancer::{RealServerOverride, ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::engine::FailedVirtualServers;
 use vrrpd_proto::health::Problem;
@@ -10,6 +10,7 @@ use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
 
 use crate::daemon::ipc::checker_resume::{Resume, ResumeUpdate};
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::packed::Packed;
@@ -39,8 +40,7 @@ pub(crate) struct Start {
     pub(crate) overrides: Vec<RealServerOverride>,
     /// The `MISC_CHECK` commands that earlier checker processes have reported in [`FromChecker::Proven`].
     pub(crate) proven: Vec<Command>,
-    /// The checks whose probes must be run.
-    pub(crate) probes: Vec<VrrpScript>,
+    pub(crate) probes: ProbeList,
 }
 
 /// The settings of a checker process that only runs probes.
@@ -73,10 +73,10 @@ pub(crate) struct UndoLog {
 pub(crate) enum ToChecker {
     /// The first message to a new checker process, with its initial state.
     Run(Start),
-    /// The first message to a checker process that only runs the probes of these checks and leaves IPVS alone.
-    RunProbes(ProbeSetup, Vec<VrrpScript>),
-    /// Replaces the checks whose probes must be run.
-    SetProbes(Vec<VrrpScript>),
+    /// The first message to a checker process that only runs these probes and leaves IPVS alone.
+    RunProbes(ProbeSetup, ProbeList),
+    /// Replaces the probes that must be run.
+    SetProbes(ProbeList),
     /// Tells the checker process to apply a reloaded configuration.
     Reload(Packed<WorkerConfig>),
     /// Whether the instance named in `lvs_sync_daemon` is now MASTER.

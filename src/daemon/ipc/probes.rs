@@ -1,15 +1,15 @@
-//! The checks with probes, and the socket on which the checker process sends their results directly to the VRRP process.
+//! The probes that the checker process runs, and the socket on which it sends their results directly to the VRRP process.
 //!
-//! The supervisor holds both ends of the socket pair, so it outlives a crash of either process. The VRRP process sends
-//! only one kind of datagram, a request for the latest result of every check.
+//! The supervisor holds both ends of the socket pair, so it outlives a crash of either process.
 
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
 
 use rustc_hash::FxHashSet;
-use vrrpd_model::config::{Model, VrrpScript};
-use vrrpd_model::units::stable_hash;
+use serde::{Deserialize, Serialize};
+use vrrpd_model::config::{ClientProbe, Model, Probe, VrrpScript};
+use vrrpd_model::units::{Instant, stable_hash};
 use vrrpd_proto::track::{ProbeKey, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
 use vrrpd_sys::kernel;
@@ -18,14 +18,64 @@ use super::subscriber::Subscriber;
 
 /// Maximum number of results in one datagram, which the VRRP process handles without sending an advert in between.
 pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
+/// Maximum number of client probes in one request, which the VRRP process prepares without sending an advert in between.
+pub(crate) const MAX_RUNS_PER_REQUEST: usize = 16;
 /// Upper limit of the bytes that one result takes in a datagram, with both forms of its text.
 const BYTES_PER_RESULT: usize = 2 * ProbeFailure::MAX_LEN + 64;
 
 /// The result of one run of a check's probes.
 pub(crate) type ProbeResult = (ProbeKey, RunResult);
 
+/// A datagram from the VRRP process to the checker process.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ProbeRequest {
+    /// Requests the latest result of every check. It is the first variant, so that it is the single zero byte that a
+    /// [`Subscriber`] sends.
+    Resend,
+    /// Requests one run of each of these client probes.
+    RunClientProbes { requested_at: Instant, keys: Vec<ProbeKey> },
+}
+
+impl ProbeRequest {
+    /// Upper limit of the length of a datagram. A key or a time takes at most 10 bytes.
+    pub(crate) const MAX_LEN: usize = 10 * (MAX_RUNS_PER_REQUEST + 2);
+}
+
+/// All probes that the checker process runs.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ProbeList {
+    checks: Vec<VrrpScript>,
+    client_probes: Vec<ClientProbe>,
+}
+
+impl ProbeList {
+    pub(crate) fn of(model: &Model) -> Self {
+        Self { checks: tracked_checks(model), client_probes: model.client_probes.clone() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.checks.is_empty() && self.client_probes.is_empty()
+    }
+
+    /// Returns the checks that the checker process schedules itself.
+    pub(crate) fn checks(&self) -> &[VrrpScript] {
+        &self.checks
+    }
+
+    /// Returns the probes that run when the VRRP process requests it.
+    pub(crate) fn client_probes(&self) -> &[ClientProbe] {
+        &self.client_probes
+    }
+
+    /// Iterates over the individual `probe` and `client_probe` lines.
+    pub(crate) fn probes(&self) -> impl Iterator<Item = &Probe> + Clone {
+        let of_clients = self.client_probes.iter().flat_map(|client_probe| &client_probe.probes);
+        self.checks.iter().flat_map(VrrpScript::probes).chain(of_clients)
+    }
+}
+
 /// Returns the checks with probes that an instance tracks. Of several blocks with one name, the first is used.
-pub(crate) fn tracked_checks(model: &Model) -> Vec<VrrpScript> {
+fn tracked_checks(model: &Model) -> Vec<VrrpScript> {
     if model.scripts.iter().all(|script| script.probes().is_empty()) {
         return Vec::new();
     }
@@ -35,9 +85,10 @@ pub(crate) fn tracked_checks(model: &Model) -> Vec<VrrpScript> {
     tracked.filter(|script| !script.probes().is_empty()).cloned().collect()
 }
 
-/// Hashes all settings of a check. The result is the same in another version unless that has other settings.
-pub(crate) fn key_of(script: &VrrpScript) -> ProbeKey {
-    ProbeKey(stable_hash(postcard::to_stdvec(script).unwrap_or_default()))
+/// Hashes all settings of a check or a client probe. The result is the same in another version unless that has other
+/// settings.
+pub(crate) fn key_of(settings: &impl Serialize) -> ProbeKey {
+    ProbeKey(stable_hash(postcard::to_stdvec(settings).unwrap_or_default()))
 }
 
 /// The VRRP process's end of the socket.
@@ -51,6 +102,12 @@ impl ResultListener {
         socket.set_nonblocking(true)?;
         let capacity = MAX_RESULTS_PER_MESSAGE * BYTES_PER_RESULT;
         Subscriber::new(socket, capacity, "probe results from the checker process").map(Self)
+    }
+
+    /// Requests one run of the client probes `keys`.
+    pub(crate) fn request_runs(&self, requested_at: Instant, keys: Vec<ProbeKey>) {
+        let request = ProbeRequest::RunClientProbes { requested_at, keys };
+        self.0.send(&postcard::to_stdvec(&request).unwrap_or_default());
     }
 
     /// Waits for the next batch of results. Cancel-safe.
@@ -69,7 +126,6 @@ fn sanitized(result: &RunResult) -> RunResult {
 #[cfg(test)]
 mod tests {
     use vrrpd_config::{Request, read};
-    use vrrpd_model::units::Instant;
 
     use super::*;
 

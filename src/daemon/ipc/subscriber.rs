@@ -33,6 +33,14 @@ impl<T: DeserializeOwned> Subscriber<T> {
         Ok(Self { socket, capacity, description, update_type: PhantomData })
     }
 
+    /// Sends a request to the publisher without blocking. It is lost if the publisher is not reading.
+    pub(super) fn send(&self, request: &[u8]) {
+        if let Some(socket) = &self.socket {
+            // tokio's `try_send` would fail until the runtime has polled the socket once.
+            drop(socket2::SockRef::from(socket).send(request));
+        }
+    }
+
     /// Waits for the next batch. Cancel-safe.
     pub(super) async fn next(&mut self) -> Vec<T> {
         loop {

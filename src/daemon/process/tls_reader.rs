@@ -5,7 +5,7 @@ use std::future::pending;
 
 use tokio::task::JoinSet;
 use vrrpd_host::resources::blocking;
-use vrrpd_model::config::{Probe, TlsClient, VrrpScript};
+use vrrpd_model::config::{Probe, TlsClient};
 use vrrpd_sys::checker::TlsFiles;
 
 /// Number of reads that may be in progress beyond one for each configured set of files. A read from a file server that
@@ -43,9 +43,9 @@ impl TlsReader {
     }
 }
 
-/// Returns each `ca_file` that the probes of `scripts` name, once.
-pub(crate) fn ca_files(scripts: &[VrrpScript]) -> Vec<TlsClient> {
-    let paths = scripts.iter().flat_map(VrrpScript::probes).filter_map(|probe| match probe {
+/// Returns each `ca_file` that `probes` name, once.
+pub(crate) fn ca_files<'p>(probes: impl Iterator<Item = &'p Probe>) -> Vec<TlsClient> {
+    let paths = probes.filter_map(|probe| match probe {
         Probe::Http(http) => http.ca_file.as_ref(),
         Probe::Tcp(_) | Probe::Dns(_) | Probe::Ping(_) => None,
     });

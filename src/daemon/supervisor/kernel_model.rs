@@ -56,6 +56,10 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
         }
     }
 
+    for probe in model.client_probes.iter().flat_map(|client_probe| &client_probe.probes) {
+        names.extend(probe.interfaces());
+    }
+
     for group in &model.announce_limits.groups {
         names.extend(&group.interfaces);
     }

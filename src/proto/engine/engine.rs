@@ -147,6 +147,11 @@ impl Engine {
         &self.model
     }
 
+    /// Returns the IPVS services that [`Self::set_virtual_services`] has set.
+    pub fn virtual_services(&self) -> &[Service] {
+        &self.virtual_services
+    }
+
     /// Returns the instances in configuration order.
     pub fn instances(&self) -> impl Iterator<Item = &Instance> {
         self.elections.instances().iter()

@@ -17,7 +17,7 @@ use crate::takeover::coordinator::TakeoverEntry;
 use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Pending;
-use crate::track::{Interfaces, Quorum, ScriptMonitor};
+use crate::track::{ClientProbeStatus, Interfaces, Quorum, ScriptMonitor};
 use crate::vrrp::{AdminState, Adverts, Conflict, Counters, Fault, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
@@ -101,6 +101,10 @@ pub struct InstanceStatus {
     pub lacks_vip: bool,
     /// See [`Instance::adverts`]. Set by the engine's caller, which has the current time.
     pub adverts: Adverts,
+    /// See [`EngineView::group_master`](super::EngineView::group_master). Set by the engine's caller, like `adverts`.
+    pub group_master: Option<IpAddr>,
+    /// The state of the instance's `client_probe`. Set by the engine's caller, because it never affects an election.
+    pub client_probe: Option<Box<ClientProbeStatus>>,
 }
 
 impl Deref for InstanceSnapshot {
@@ -142,6 +146,8 @@ impl InstanceStatus {
             is_notifying: false,
             lacks_vip: false,
             adverts: Adverts::Unknown,
+            group_master: None,
+            client_probe: None,
         }
     }
 

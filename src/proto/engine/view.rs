@@ -25,9 +25,9 @@ use super::tracking::Tracking;
 use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
-use crate::track::ScriptMonitor;
+use crate::track::{Interfaces, ScriptMonitor};
 use crate::vrrp::{
-    Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, Slot, State,
+    Adverts, Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, Slot, State,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +57,24 @@ pub struct EngineView<'a> {
 }
 
 impl<'a> EngineView<'a> {
+    /// Returns the interfaces of this host.
+    pub fn interfaces(self) -> &'a Interfaces {
+        self.host.interfaces()
+    }
+
+    /// For the instance at `position` that receives no adverts, returns the master that another member of its sync group
+    /// follows.
+    pub fn group_master(self, now: Instant, position: usize) -> Option<IpAddr> {
+        let slot = Slot::new(position);
+        if self.instances[slot].adverts(now) != Adverts::Absent {
+            return None;
+        }
+        self.groups.with_siblings(slot).iter().find_map(|member| match self.instances[*member].adverts(now) {
+            Adverts::From(master, _) => Some(master),
+            Adverts::Absent | Adverts::Unknown => None,
+        })
+    }
+
     /// Whether an interface called `name` exists.
     pub fn has_interface(self, name: &IfName) -> bool {
         self.host.interfaces().by_name(name).is_some()

@@ -67,6 +67,12 @@ pub enum Code {
     SyscallBlocked,
     SysctlFailed,
     NotifyFailed,
+    VipBlocked,
+    NoMaster,
+    MasterFailing,
+    ClientProbeFailed,
+    MasterUnreachable,
+    AdvertsMissing,
 }
 
 /// The fixed properties of a [`Code`].
@@ -79,6 +85,9 @@ struct Definition {
 
 impl Code {
     pub const ALL: &[Self] = &[
+        Self::NoMaster,
+        Self::MasterFailing,
+        Self::ClientProbeFailed,
         Self::InterfaceDown,
         Self::InstanceFault,
         Self::CheckFailed,
@@ -89,10 +98,12 @@ impl Code {
         Self::SplitBrain,
         Self::AdvertsBlocked,
         Self::AdvertSendFailed,
+        Self::AdvertsMissing,
         Self::DuplicateAddress,
         Self::VridMismatch,
         Self::ConfigMismatch,
         Self::VipMissing,
+        Self::VipBlocked,
         Self::SysctlFailed,
         Self::ResetUnavailable,
         Self::NotifyFailed,
@@ -117,6 +128,7 @@ impl Code {
         Self::HistoryUnavailable,
         Self::StateNotSaved,
         Self::NoStandby,
+        Self::MasterUnreachable,
         Self::ConfigDrift,
         Self::SyscallBlocked,
     ];
@@ -148,6 +160,48 @@ impl Code {
     fn definition(self) -> Definition {
         use Severity::{Critical, Warning};
         let (name, severity, title, remedy) = match self {
+            Self::NoMaster => (
+                "no_master",
+                Critical,
+                "VIP on no node",
+                "Run `vrrpd status` on each node to see why it is not MASTER, and repair any one of them.",
+            ),
+            Self::MasterFailing => (
+                "master_failing",
+                Critical,
+                "Lasting failure on the MASTER",
+                "Repair what `vrrpd status` reports on the MASTER. If another node is healthy, run \
+                 `vrrpd switchover --release` on the MASTER first.",
+            ),
+            Self::ClientProbeFailed => (
+                "client_probe_failed",
+                Critical,
+                "Client probe failing",
+                "On the MASTER, check that the service runs and listens on the VIP, and that the firewall accepts its \
+                 port. `vrrpd doctor` there finds some of these faults. vrrpd does not move the VIP because of a client \
+                 probe.",
+            ),
+            Self::AdvertsMissing => (
+                "adverts_missing",
+                Warning,
+                "No adverts for a member of a sync group",
+                "If the instance is new, add it on the MASTER too. Otherwise check this node's link and switch port, \
+                 and run `vrrpd doctor`.",
+            ),
+            Self::VipBlocked => (
+                "vip_blocked",
+                Critical,
+                "Packets to the VIPs are dropped",
+                "Remove `vrrp_strict`, `strict_mode` and `no_accept` on all nodes, then run `vrrpd reload`. If this \
+                 node is meant to be a gateway, enable IP forwarding instead.",
+            ),
+            Self::MasterUnreachable => (
+                "master_unreachable",
+                Warning,
+                "MASTER does not answer polls",
+                "Run `vrrpd status` on the MASTER, and check its firewall and its `metrics` line. A firewall that drops \
+                 the polls may drop clients too.",
+            ),
             Self::InterfaceDown => (
                 "interface_down",
                 Critical,

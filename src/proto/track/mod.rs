@@ -1,7 +1,8 @@
 //! Tracked objects that affect an instance's priority or put it in FAULT: interfaces, scripts, files and
-//! processes.
+//! processes. Client probes are here too, although they are only reported.
 
 mod address_table;
+mod client_probe;
 mod file;
 mod interface;
 mod link_delay;
@@ -11,6 +12,7 @@ mod run_result;
 mod script;
 
 pub use address_table::LinkAddress;
+pub use client_probe::{ClientProbeMonitor, ClientProbeState, ClientProbeStatus, HeardMaster, PauseReason};
 pub use file::{Effect, effect_of_file, number_in_file};
 pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;

@@ -32,6 +32,11 @@ pub struct ProbeRun {
 }
 
 impl ProbeRun {
+    /// Creates a run that starts at `now` and is not part of a [`ProbeSchedule`].
+    pub fn new(key: ProbeKey, timeout: Duration, now: Instant) -> Self {
+        Self { key, timeout, started: now }
+    }
+
     /// Returns the same run for a start that has been delayed until `now`.
     #[must_use]
     pub fn starting_at(self, now: Instant) -> Self {

@@ -48,6 +48,9 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// The codes of the reasons for which an instance that is already running becomes MASTER.
+    pub const TAKEOVER_CODES: [&str; 4] = ["group", "preempted", "release", "silence"];
+
     /// Returns the code used in JSON output and notify scripts.
     pub fn code(self) -> &'static str {
         match self {

@@ -28,6 +28,7 @@ mod promote_secondaries;
 mod retry;
 mod retry_queue;
 pub(crate) mod route;
+mod route_lookup;
 mod routing;
 mod rule;
 pub(crate) mod sys;
@@ -54,6 +55,7 @@ pub use network_namespace::{enter_first_network_namespace, enter_network_namespa
 pub use own_interface::{OwnInterfaces, Removal, choose_names};
 pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
+pub use route_lookup::{SelectedRoute, route_to};
 pub use routing::{AddressChange, RejectedRouting, RemovedRouting, RoutingError, RoutingTables};
 pub use sysctl::{ChangedSetting, UnmetSetting, is_forwarding_off};
 pub use tcp_reset::{TcpReset, TcpResetError};

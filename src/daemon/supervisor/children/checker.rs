@@ -175,7 +175,7 @@ impl CheckerProcess {
         let Model { global, instances, .. } = config.model.without_servers();
         let Balancing { sync_daemon, marks, .. } = &global.balancing;
         self.probes = ProbeChecks::of(config);
-        self.tls_reader.allow(ca_files(self.probes.as_slice()));
+        self.tls_reader.allow(ca_files(self.probes.list().probes()));
         let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
         self.sync_instance = instances.iter().find(|one| Some(&one.name) == name).map(|one| one.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
@@ -299,7 +299,7 @@ impl CheckerProcess {
     fn send_reload(&mut self, had_probes: bool, dropped_overrides: bool) {
         if had_probes || !self.probes.is_empty() {
             // Sent before the virtual servers, which can take long to reload.
-            self.process.send(&ToChecker::SetProbes(self.probes.to_vec()));
+            self.process.send(&ToChecker::SetProbes(self.probes.list().clone()));
         }
         // Without a configuration, the process only undoes what a killed daemon left, and exits by itself.
         if let Some(config) = &self.config {
@@ -331,7 +331,7 @@ impl CheckerProcess {
     fn wanted_mode(&self) -> Option<Mode> {
         // The process starts with the applied configuration, whose notify scripts may run for the removed servers.
         let configs = self.applied.iter().chain(&self.config);
-        let needed = configs.map(|config| needs::of_balancer(&config.unpack(), self.probes.as_slice()));
+        let needed = configs.map(|config| needs::of_balancer(&config.unpack(), self.probes.list()));
         needed.reduce(Privileges::union).map(Mode::Ipvs).or_else(|| self.probes.setup().map(Mode::Probes))
     }
 
@@ -351,7 +351,7 @@ impl CheckerProcess {
             (Err(_), _) => self.has_failed = true,
             (Ok(()), Mode::Ipvs(privileges)) => self.start_balancing(privileges, retirement.is_some()),
             (Ok(()), Mode::Probes(setup)) => {
-                self.process.send(&ToChecker::RunProbes(setup, self.probes.to_vec()))
+                self.process.send(&ToChecker::RunProbes(setup, self.probes.list().clone()))
             }
         }
     }
@@ -372,7 +372,7 @@ impl CheckerProcess {
             undo_log: self.undo.clone(),
             overrides: self.overrides.all().to_vec(),
             proven: self.proven.iter().cloned().collect(),
-            probes: self.probes.to_vec(),
+            probes: self.probes.list().clone(),
         }));
         let Some(config) = &self.config else { return self.process.send(&ToChecker::RemoveAll) };
         if applied.is_some_and(|applied| config.bytes() != applied.bytes()) {

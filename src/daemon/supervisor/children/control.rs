@@ -127,10 +127,10 @@ impl ControlProcess {
     /// Applies a configuration and opens or closes sockets accordingly. `node` is the node's name if it has no `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
         let global = config.model.global();
-        self.history
-            .configure(&config.model.without_servers().instances, global.control || global.always_answers());
+        let model = config.model.without_servers();
+        self.is_permanent = model.always_needs_control_process();
+        self.history.configure(&model.instances, global.control || self.is_permanent);
         self.open_sockets(global);
-        self.is_permanent = global.always_answers();
         let confinement = std::mem::replace(&mut self.process.kind_mut().confinement, config.confinement);
         if self.connections.configure(master_agent(&global.snmp), &global.message_bus)
             || confinement != config.confinement

@@ -7,9 +7,10 @@ use caps::Capability::{
     self, CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH, CAP_IPC_LOCK, CAP_KILL, CAP_NET_ADMIN, CAP_NET_BIND_SERVICE,
     CAP_NET_RAW, CAP_SETGID, CAP_SETUID, CAP_SYS_ADMIN, CAP_SYS_NICE, CAP_SYS_PTRACE,
 };
-use vrrpd_model::config::{GlobalDefs, Scheduling, Test, VrrpScript};
+use vrrpd_model::config::{GlobalDefs, Scheduling, Test};
 use vrrpd_sys::checker::CheckNeeds;
 
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::privileges::Privileges;
 
@@ -50,15 +51,15 @@ pub(super) fn of_vrrp<S>(config: &WorkerConfig<S>) -> Privileges {
         .with(process.no_swap, [CAP_IPC_LOCK])
 }
 
-/// Returns what a checker process needs that manages IPVS, and has the probes of `checks` run.
-pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privileges {
+/// Returns what a checker process needs that manages IPVS, and has `probes` run.
+pub(super) fn of_balancer(config: &WorkerConfig, probes: &ProbeList) -> Privileges {
     let model = config.model.without_servers();
     let (balancing, scheduling) = (&model.global.balancing, model.global.process.of_checkers());
     let namespace = model.global.place.net_namespace_ipvs.as_deref();
     let sync_port = balancing.sync_daemon.as_ref().and_then(|daemon| daemon.port);
     let starts_scripts = config.has_server_scripts();
-    let sockets = config.check_needs().merge(probe_needs(checks));
-    let has_client = config.check_needs().reads_replies() || !checks.is_empty();
+    let sockets = config.check_needs().merge(CheckNeeds::of_probes(probes.probes()));
+    let has_client = config.check_needs().reads_replies() || !probes.is_empty();
     let has_children = has_client || starts_scripts;
     let has_priority = scheduling.nice != 0 || scheduling.rt_priority.is_some();
     Privileges::default()
@@ -81,15 +82,11 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
         .with(scheduling.no_swap, [CAP_IPC_LOCK])
 }
 
-/// Returns what a checker process needs that only runs the probes of `checks`.
-pub(super) fn of_prober(scheduling: &Scheduling, checks: &[VrrpScript]) -> Privileges {
+/// Returns what a checker process needs that only runs `probes`.
+pub(super) fn of_prober(scheduling: &Scheduling, probes: &ProbeList) -> Privileges {
     Privileges::default()
-        .with(true, probe_needs(checks).capabilities())
+        .with(true, CheckNeeds::of_probes(probes.probes()).capabilities())
         .with(scheduling.no_swap, [CAP_IPC_LOCK])
-}
-
-fn probe_needs(checks: &[VrrpScript]) -> CheckNeeds {
-    CheckNeeds::of_probes(checks.iter().flat_map(VrrpScript::probes))
 }
 
 fn has_dump_path(global: &GlobalDefs) -> bool {
@@ -131,7 +128,7 @@ mod tests {
         ];
         for (global, real_server, added) in cases {
             let expected = added.concat().into_iter().chain([CAP_NET_ADMIN]).collect();
-            let found = of_balancer(&config(global, real_server), &[]).capabilities();
+            let found = of_balancer(&config(global, real_server), &ProbeList::default()).capabilities();
             assert_eq!(found, expected, "{global} {real_server}");
         }
     }
@@ -144,7 +141,8 @@ mod tests {
             ("global_defs {\nnotify_fifo /a\nnotify_fifo_script /bin/true\n}", "", [false, false]),
         ] {
             let config = config(global, real_server);
-            let found = [of_vrrp(&config), of_balancer(&config, &[])].map(Privileges::starts_scripts);
+            let found = [of_vrrp(&config), of_balancer(&config, &ProbeList::default())]
+                .map(Privileges::starts_scripts);
             assert_eq!(found, expected, "{global} {real_server}");
         }
     }

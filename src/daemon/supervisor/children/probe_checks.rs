@@ -1,18 +1,16 @@
-//! What the supervisor knows about the probes of `vrrp_script` blocks: which ones the checker process must run, and
+//! What the supervisor knows about the probes: which ones the checker process must run, and
 //! whether the VRRP process can expect their results.
-
-use vrrpd_model::config::VrrpScript;
 
 use super::needs;
 use crate::daemon::ipc::checker::ProbeSetup;
-use crate::daemon::ipc::probes::tracked_checks;
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::tls_reader::ca_files;
 
-/// The checks with probes that instances track.
+/// The client probes, and the checks with probes that instances track.
 #[derive(Debug, Default)]
 pub(super) struct ProbeChecks {
-    checks: Vec<VrrpScript>,
+    list: ProbeList,
     /// The settings of a checker process that is started only for the probes; `None` without checks.
     setup: Option<ProbeSetup>,
     /// Whether a checker process has scheduled the checks, or has failed to. Until then no result is overdue, however
@@ -24,27 +22,23 @@ pub(super) struct ProbeChecks {
 
 impl ProbeChecks {
     pub(super) fn of(config: &WorkerConfig) -> Self {
-        let checks = tracked_checks(config.model.without_servers());
+        let list = ProbeList::of(config.model.without_servers());
         let scheduling = config.model.global().process.of_checkers();
-        let setup = (!checks.is_empty()).then(|| ProbeSetup {
-            privileges: needs::of_prober(&scheduling, &checks),
+        let setup = (!list.is_empty()).then(|| ProbeSetup {
+            privileges: needs::of_prober(&scheduling, &list),
             scheduling,
             confinement: config.confinement,
-            has_ca_files: !ca_files(&checks).is_empty(),
+            has_ca_files: !ca_files(list.probes()).is_empty(),
         });
-        Self { checks, setup, ..Self::default() }
+        Self { list, setup, ..Self::default() }
     }
 
-    pub(super) fn as_slice(&self) -> &[VrrpScript] {
-        &self.checks
+    pub(super) fn list(&self) -> &ProbeList {
+        &self.list
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.checks.is_empty()
-    }
-
-    pub(super) fn to_vec(&self) -> Vec<VrrpScript> {
-        self.checks.clone()
+        self.list.is_empty()
     }
 
     pub(super) fn setup(&self) -> Option<ProbeSetup> {

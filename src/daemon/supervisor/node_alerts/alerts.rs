@@ -25,7 +25,7 @@ const MAX_SENTENCE_LEN: usize = 800;
 /// Number of alerts in one message to the VRRP process, which sends its adverts between two messages.
 const ALERTS_PER_MESSAGE: usize = 64;
 
-/// The alerts about other nodes. Without `nodes` it is empty and has no timer.
+/// The alerts about outages and other nodes. Unless [`Model::monitors_verdicts`], it is empty and has no timer.
 #[derive(Debug, Default)]
 pub(crate) struct NodeAlerts {
     /// The addresses in `nodes`.
@@ -45,13 +45,16 @@ pub(crate) struct Delivery {
 }
 
 impl NodeAlerts {
-    /// Applies a configuration. The alerts of removed instances end, and without `nodes` all of them.
+    /// Applies a configuration. The alerts of removed instances end, and all if nothing monitors them.
     pub(crate) fn configure(&mut self, model: &Model) {
         self.peers = model.global.nodes.iter().map(|address| address.ip()).collect();
-        let watched = if self.is_enabled() { &model.instances[..] } else { &[] };
+        let watched = if model.monitors_verdicts() { &model.instances[..] } else { &[] };
         let settings = watched.iter().map(|one| (one.name.clone(), one.notify.smtp_alert));
         let instances: HashMap<_, _> = Identity::of_all(watched).into_iter().zip(settings).collect();
-        let ended = self.tracker.remove(|instance| !instances.contains_key(&instance));
+        let has_nodes = !self.peers.is_empty();
+        let ended = self
+            .tracker
+            .remove(|instance, kind| !instances.contains_key(&instance) || !(has_nodes || kind.is_outage()));
         self.queue(ended);
         self.instances = instances;
         self.groups.clear();
@@ -61,7 +64,7 @@ impl NodeAlerts {
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
-        !self.peers.is_empty()
+        !self.instances.is_empty()
     }
 
     /// Records a poll. Only configured instances and addresses are accepted, and text is bounded and escaped.
@@ -91,7 +94,7 @@ impl NodeAlerts {
     pub(crate) async fn next(&mut self) -> Delivery {
         while self.undelivered.is_empty() {
             sleep_until(self.tracker.deadline()).await;
-            let ended = self.tracker.remove(|_| true);
+            let ended = self.tracker.remove(|_, _| true);
             self.queue(ended);
         }
         self.take_delivery()

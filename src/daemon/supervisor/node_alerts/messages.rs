@@ -28,9 +28,10 @@ impl NamedChange {
     }
 
     fn mail(&self) -> Alert {
-        let title = if self.change.is_over { "Conflict resolved" } else { "Conflict" };
+        let topic = if self.change.condition.kind.is_outage() { "Outage" } else { "Conflict" };
+        let resolved = if self.change.is_over { " resolved" } else { "" };
         Alert {
-            subject: format!("VRRP Instance {} - {title}", self.name),
+            subject: format!("VRRP Instance {} - {topic}{resolved}", self.name),
             body: format!("=> {} <=", self.text()),
         }
     }

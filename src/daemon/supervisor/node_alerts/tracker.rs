@@ -80,9 +80,9 @@ impl Tracker {
         changes
     }
 
-    /// Removes the conditions of the instances that `is_gone` selects, and returns the alerts that end.
-    pub(super) fn remove(&mut self, is_gone: impl Fn(Identity) -> bool) -> Vec<Change> {
-        let removed = self.entries.extract_if(|(instance, _), _| is_gone(*instance));
+    /// Removes the conditions that `is_gone` selects, and returns the alerts that end.
+    pub(super) fn remove(&mut self, is_gone: impl Fn(Identity, NodeAlert) -> bool) -> Vec<Change> {
+        let removed = self.entries.extract_if(|(instance, kind), _| is_gone(*instance, *kind));
         removed.filter_map(|(_, entry)| entry.change(true)).collect()
     }
 
@@ -123,6 +123,12 @@ impl Entry {
         match self.condition.kind {
             // Two polls in a row.
             NodeAlert::SplitBrain => MIN_SPACING,
+            // The probe has already failed several times.
+            NodeAlert::ClientProbeFailed => Duration::ZERO,
+            // This outlasts an ordinary failover with services, and an upgrade of the master.
+            NodeAlert::NoMaster | NodeAlert::MasterFailing | NodeAlert::MasterUnreachable => {
+                Duration::from_secs(20)
+            }
             NodeAlert::NoStandby => Duration::from_secs(30),
             NodeAlert::ConfigDrift => Duration::from_secs(300),
         }
@@ -131,7 +137,12 @@ impl Entry {
     /// Returns the number of polls in a row that the other node may miss before the condition counts as over.
     fn max_unanswered(&self) -> u8 {
         match self.condition.kind {
-            NodeAlert::SplitBrain => u8::from(self.is_raised),
+            NodeAlert::SplitBrain
+            | NodeAlert::NoMaster
+            | NodeAlert::MasterFailing
+            | NodeAlert::ClientProbeFailed => u8::from(self.is_raised),
+            // The missing replies are the condition itself, so the node has stopped advertising.
+            NodeAlert::MasterUnreachable => 0,
             // An unknown node is no standby, so another node must have become one.
             NodeAlert::NoStandby => 0,
             // One minute, which covers a restart.
@@ -231,6 +242,6 @@ mod tests {
         new.restore(at(6), serde_json::from_str::<Vec<Entry>>(&json).unwrap().into_iter());
         assert_eq!(new.record(at(10), round(NodeAlert::SplitBrain, 'x')), []);
         assert_eq!((new.raised().count(), new.deadline()), (1, Some(at(70))));
-        assert_eq!((new.remove(|_| true).len(), new.deadline()), (1, None));
+        assert_eq!((new.remove(|_, _| true).len(), new.deadline()), (1, None));
     }
 }

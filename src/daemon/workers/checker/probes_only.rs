@@ -54,7 +54,7 @@ pub(super) async fn run(
             }
         };
         match message {
-            Some(ToChecker::SetProbes(checks)) => prober.configure(checks, sender)?,
+            Some(ToChecker::SetProbes(list)) => prober.configure(list, sender)?,
             Some(ToChecker::TlsFiles(paths, files)) => tls_requests.respond(&paths, &files),
             Some(ToChecker::QueryProblems(first)) => {
                 sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });

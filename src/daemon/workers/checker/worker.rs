@@ -75,13 +75,13 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
     let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
     let mut start = match receiver.next().await.context("receive a message from the supervisor")? {
         Some(ToChecker::Run(start)) => start,
-        Some(ToChecker::RunProbes(setup, checks)) => {
+        Some(ToChecker::RunProbes(setup, list)) => {
             if let Some((log, relay)) = log.zip(descriptors.next()) {
                 log.relay_file(relay);
             }
-            let tls_requests = prober.preload_ca_files(&checks);
+            let tls_requests = prober.preload_ca_files(&list);
             probes_only::confine(&setup)?;
-            prober.configure(checks, &mut sender)?;
+            prober.configure(list, &mut sender)?;
             return probes_only::run(&mut prober, tls_requests, &mut receiver, &mut sender, &heartbeat_file)
                 .await;
         }
@@ -138,7 +138,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
                 prober.use_client(&config);
                 start.config = next;
             }
-            Some(ToChecker::SetProbes(checks)) => prober.configure(checks, &mut sender)?,
+            Some(ToChecker::SetProbes(list)) => prober.configure(list, &mut sender)?,
             Some(ToChecker::IsMaster(is_master)) => start.is_master = is_master,
             Some(ToChecker::SetOverrides(overrides)) => start.overrides = overrides,
             Some(ToChecker::QueryProblems(first)) => {
@@ -188,7 +188,7 @@ struct Worker {
     heartbeat: StateWriter,
     /// The running health checks of real servers.
     probes: Probes,
-    /// Runs the probes of `vrrp_script` blocks.
+    /// Runs the probes of `vrrp_script` blocks, and the client probes.
     prober: Prober,
     notifier: Notifier,
     /// The running configuration. It stays serialized, because it is rarely needed.
@@ -357,7 +357,7 @@ impl Worker {
                 self.reload(config.unpack(), &self.config.unpack());
                 self.config = config;
             }
-            ToChecker::SetProbes(checks) => self.prober.configure(checks, &mut self.sender)?,
+            ToChecker::SetProbes(list) => self.prober.configure(list, &mut self.sender)?,
             ToChecker::IsMaster(is_master) => self.settings.set_master(is_master, &mut self.ipvs),
             ToChecker::SetOverrides(overrides) => self.handle(Event::Overrides(overrides)),
             ToChecker::QueryRealServer(id, server, real) => {

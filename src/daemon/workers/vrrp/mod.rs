@@ -5,6 +5,7 @@
 mod auto_priority;
 mod backlog;
 mod burst;
+mod client_probes;
 mod connection_reset;
 mod driver;
 mod etcd_clients;

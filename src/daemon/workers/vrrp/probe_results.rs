@@ -4,10 +4,11 @@ use std::io;
 use std::os::fd::OwnedFd;
 
 use rustc_hash::FxHashMap;
-use vrrpd_proto::engine::{Engine, Event, ScriptId};
-use vrrpd_proto::track::ProbeKey;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Engine, ScriptId};
+use vrrpd_proto::track::{ProbeKey, RunResult};
 
-use crate::daemon::ipc::probes::{ResultListener, key_of};
+use crate::daemon::ipc::probes::{ProbeResult, ResultListener, key_of};
 
 /// The socket from the checker process, and the checks whose results are wanted.
 pub(super) struct ProbeResults {
@@ -27,9 +28,28 @@ impl ProbeResults {
             engine.view().probed_checks().map(|(id, check)| (key_of(check.settings()), id)).collect();
     }
 
-    /// Waits for the next batch of results. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Event<'static> {
-        let results = self.listener.next().await.into_iter();
-        Event::Probed(results.filter_map(|(key, result)| Some((*self.checks.get(&key)?, result))).collect())
+    /// Requests one run of the client probes `keys`.
+    pub(super) fn request_runs(&self, now: Instant, keys: Vec<ProbeKey>) {
+        self.listener.request_runs(now, keys);
     }
+
+    /// Waits for the next batch of results. Cancel-safe.
+    pub(super) async fn next(&mut self) -> ResultBatch {
+        let mut batch = ResultBatch::default();
+        for (key, result) in self.listener.next().await {
+            match self.checks.get(&key) {
+                Some(id) => batch.of_checks.push((*id, result)),
+                None => batch.others.push((key, result)),
+            }
+        }
+        batch
+    }
+}
+
+/// The results that have arrived together.
+#[derive(Default)]
+pub(super) struct ResultBatch {
+    pub(super) of_checks: Vec<(ScriptId, RunResult)>,
+    /// The results of client probes, and of checks that a reload has removed.
+    pub(super) others: Vec<ProbeResult>,
 }

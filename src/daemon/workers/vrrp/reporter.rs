@@ -12,6 +12,7 @@ use vrrpd_proto::track::{ScriptMonitor, ScriptState};
 use vrrpd_proto::vrrp::{self, Instance, RejectedAdvert, ReplayState};
 use vrrpd_sys::kernel;
 
+use super::client_probes::ClientProbes;
 use super::driver::Driver;
 use super::executor::Executor;
 use super::outbox::Outbox;
@@ -130,13 +131,24 @@ impl Reporter {
     }
 
     /// Queues the status of the batch of instances that starts at index `first`.
-    pub(super) fn queue_statuses(&mut self, first: usize, driver: &Driver, executor: &Executor) {
+    pub(super) fn queue_statuses(
+        &mut self,
+        first: usize,
+        driver: &Driver,
+        executor: &Executor,
+        client_probes: &ClientProbes,
+    ) {
         let engine = driver.engine();
         let mut instances = engine.view().statuses(first, StatusBatch::MAX_INSTANCES);
-        let running = engine.ids().zip(engine.instances()).skip(first);
-        for ((id, instance), (_, status, _)) in running.zip(&mut instances) {
+        let running = engine.ids().zip(engine.instances()).enumerate().skip(first);
+        for ((position, (id, instance)), (_, status, _)) in running.zip(&mut instances) {
             status.lacks_vip = executor.lacks_vip(instance);
-            status.adverts = instance.adverts(kernel::now());
+            let now = kernel::now();
+            status.adverts = instance.adverts(now);
+            if !instance.is_master() {
+                status.group_master = engine.view().group_master(now, position);
+            }
+            status.client_probe = client_probes.status(now, id, instance).map(Box::new);
             status.is_notifying = executor.has_notify_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;

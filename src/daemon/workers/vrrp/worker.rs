@@ -13,16 +13,17 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
-use vrrpd_proto::engine::{Engine, Event, stray_vips};
+use vrrpd_proto::engine::{Engine, Event, blocked_vips, stray_vips};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::script::release_units;
 use vrrpd_sys::{os, process_settings};
 
+use super::client_probes::ClientProbes;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
-use super::probe_results::ProbeResults;
+use super::probe_results::{ProbeResults, ResultBatch};
 use super::reload::{self, Reloader, Unpacked};
 use super::reporter::Reporter;
 use super::rollback::Rollback;
@@ -109,6 +110,7 @@ struct Worker {
     /// Receives the states of BFD sessions.
     sessions: Listener,
     probes: ProbeResults,
+    client_probes: ClientProbes,
     signals: Signals,
     dumps: DumpWriter,
     /// The connection to the rollback process, until the supervisor confirms an upgrade.
@@ -140,6 +142,7 @@ enum Wake {
     /// The advert tap has captured a packet.
     Tapped,
     Sessions(Vec<bfd::SessionUpdate>),
+    Probed(ResultBatch),
     /// A message from the supervisor; `None` if it has exited.
     Message(Option<ToVrrp>),
     /// A new configuration; `None` if its tracked files could not be read in time.
@@ -193,6 +196,7 @@ impl Worker {
             tap: MasterTap::default(),
             sessions,
             probes,
+            client_probes: ClientProbes::default(),
             signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
@@ -207,6 +211,7 @@ impl Worker {
         });
         let engine = worker.driver.engine();
         worker.probes.configure(engine);
+        worker.client_probes.configure(kernel::now(), engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
         for change in links {
             worker.handle_link_event(change);
@@ -278,6 +283,7 @@ impl Worker {
             self.executor.deadline(),
             self.reloader.deadline(),
             self.tap.deadline(),
+            self.client_probes.deadline(),
             self.delayed_stop.map(|(at, _)| at),
         ]);
         let event = async {
@@ -293,7 +299,7 @@ impl Worker {
                 outcome = self.executor.next() => outcome.map(Wake::Executor),
                 event = self.watches.next() => Ok(Wake::Event(event)),
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
-                event = self.probes.next() => Ok(Wake::Event(event)),
+                results = self.probes.next() => Ok(Wake::Probed(results)),
                 () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
             }
@@ -325,6 +331,7 @@ impl Worker {
             Wake::Event(event) | Wake::Executor(Outcome::Event(event)) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
             Wake::Tapped => self.handle_tapped(),
+            Wake::Probed(results) => self.handle_probe_results(results),
             Wake::Sessions(sessions) => {
                 for session in sessions {
                     self.saved.states().record_session(&session.name, session.up);
@@ -369,7 +376,7 @@ impl Worker {
             ToVrrp::ProbesSuspended => self.handle(Event::ProbesSuspended),
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
-                self.reporter.queue_statuses(first, &self.driver, &self.executor)
+                self.reporter.queue_statuses(first, &self.driver, &self.executor, &self.client_probes)
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();
@@ -377,6 +384,7 @@ impl Worker {
                 if first == 0 {
                     problems.extend(self.driver.problems());
                     problems.extend(self.executor.problems(now, self.driver.engine()));
+                    problems.extend(blocked_vips(self.driver.engine().view(), kernel::is_forwarding_off));
                     // The backlog may be about to remove them.
                     if self.executor.is_backlog_empty() {
                         problems.extend(stray_vips(
@@ -398,6 +406,26 @@ impl Worker {
                 }
             }
             ToVrrp::Run(..) => warn!("ignoring a second start message from the supervisor"),
+        }
+    }
+
+    fn handle_probe_results(&mut self, ResultBatch { of_checks, others }: ResultBatch) {
+        if !of_checks.is_empty() {
+            self.handle(Event::Probed(of_checks));
+        }
+        for (key, result) in others {
+            self.client_probes.record_result(kernel::now(), self.driver.engine(), key, &result);
+        }
+    }
+
+    fn request_client_probes(&mut self) {
+        if self.client_probes.deadline().is_none() {
+            return;
+        }
+        let now = kernel::now();
+        let due = self.client_probes.take_due(now, self.driver.engine());
+        if !due.is_empty() {
+            self.probes.request_runs(now, due);
         }
     }
 
@@ -466,6 +494,7 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
+        self.request_client_probes();
         self.saved.save_scripts(self.executor.notify_scripts());
         self.report_queued_scripts();
         self.report_etcd_fallback();
@@ -571,6 +600,7 @@ impl Worker {
                 self.untrimmed_actions = self.untrimmed_actions.saturating_add(1);
                 self.saved.record(&action);
                 self.reporter.record(&action, driver.engine());
+                self.client_probes.record_action(&action);
                 results.extend(self.executor.perform(action, driver, self.saved.states()));
             });
             let Some(result) = results.pop_front() else { return };
@@ -598,6 +628,7 @@ impl Worker {
         self.handle(Event::Reload(Box::new(model)));
         let engine = self.driver.engine();
         self.probes.configure(engine);
+        self.client_probes.configure(kernel::now(), engine);
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));

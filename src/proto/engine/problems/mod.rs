@@ -1,5 +1,6 @@
 //! Derives the health problems of the VRRP process from the engine's state.
 
+mod blocked_vips;
 mod impairments;
 mod mismatch;
 mod page;
@@ -7,6 +8,7 @@ mod services;
 mod stray_vips;
 mod tracked;
 
+pub use blocked_vips::blocked_vips;
 pub(super) use impairments::Impairments;
 pub(super) use page::ProblemView;
 pub use stray_vips::stray_vips;

@@ -46,6 +46,7 @@ impl ProblemView<'_> {
                 if !self.is_in_maintenance(slot) {
                     self.add_impairments(slot, &mut problems);
                     self.add_conflicts(slot, &mut problems);
+                    problems.extend(self.rejected_vips(slot));
                 }
                 problems.extend(self.admin_state(slot));
             } else if cursor < checks {
@@ -126,6 +127,20 @@ impl ProblemView<'_> {
                 out.push(problem);
             }
         }
+    }
+
+    /// Returns the problem of an instance that takes part in the election although it has lost all its VIPs.
+    fn rejected_vips(&self, slot: Slot) -> Option<Problem> {
+        let name = self.engine.model.instances_with_rejected_vips.get(self.name(slot))?;
+        let cause = format!("Instance {name} has no VIP, because every line that lists one is invalid");
+        let problem = Problem::new(
+            Code::VipMissing,
+            ObjectKind::Instance,
+            name,
+            self.engine.instances.since(slot),
+            cause,
+        );
+        Some(problem.with_remedy(Code::ConfigError.remedy()).affecting([name]))
     }
 
     fn is_in_maintenance(&self, slot: Slot) -> bool {

@@ -1,15 +1,15 @@
 //! The HTTP listener: metrics as scraped by a real Prometheus, the example dashboard and alerts, and the HTML
 //! status page.
 
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
+use super::prometheus::Prometheus;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::namespace::Namespace;
@@ -45,50 +45,6 @@ pub(crate) fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
     send_request(from, to, &format!("GET {path} HTTP/1.1\r\nHost: {to}\r\n\r\n"))
 }
 
-/// A running Prometheus server, which is killed on drop.
-struct Prometheus {
-    child: Child,
-    _directory: TempDir,
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ended = self.child.kill().and_then(|()| self.child.wait());
-    }
-}
-
-/// Starts Prometheus in the bridge's namespace. It scrapes both nodes every second.
-fn prometheus(lab: &Lab) -> Prometheus {
-    let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
-    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/monitoring/prometheus-rules.yml");
-    let text = format!(
-        "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [{rules}]\nscrape_configs:\n\
-         - job_name: vrrpd\n  static_configs: [{{targets: ['10.0.0.1:9165', '10.0.0.2:9165']}}]\n"
-    );
-    let file = directory.path().join("prometheus.yml");
-    fs::write(&file, text).unwrap();
-    lab.bridge.ip("link set lo up");
-    let mut command = Command::new("prometheus");
-    command.arg(format!("--config.file={}", file.display()));
-    command.arg(format!("--storage.tsdb.path={}", directory.path().join("data").display()));
-    command
-        .arg("--web.listen-address=127.0.0.1:9090")
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let child = lab.bridge.inside(|| command.spawn()).expect("prometheus is installed");
-    Prometheus { child, _directory: directory }
-}
-
-/// Evaluates a PromQL expression. Returns `None` if it is invalid or has no result.
-fn result(lab: &Lab, expression: &str) -> Option<String> {
-    let mut command = Command::new("promtool");
-    command.args(["query", "instant", "http://127.0.0.1:9090", expression]);
-    let output = lab.bridge.inside(|| command.output()).unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    (output.status.success() && !text.trim().is_empty()).then_some(text)
-}
-
 /// Returns every PromQL expression of the Grafana dashboard, with its variables set to match all nodes.
 fn expressions() -> Vec<String> {
     let text = include_str!("../../../../examples/monitoring/grafana-dashboard.json");
@@ -110,18 +66,18 @@ fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
         let nodes = [1, 2]
             .map(|number: u8| lab.host(number.into()).start(Program::Subject, &configuration(number, "")));
         lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has_address("10.0.0.100/24"));
-        let _prometheus = prometheus(&lab);
+        let prometheus = Prometheus::start(&lab, &["10.0.0.1:9165", "10.0.0.2:9165"]);
         let served =
             "sum by (address) (vrrpd_address_served) == 1 and sum by (address) (vrrpd_address_ready) == 2";
         lab.wait(LIMIT, "both are read", || {
-            result(&lab, served).is_some_and(|output| output.contains("10.0.0.100"))
+            prometheus.query(served).is_some_and(|output| output.contains("10.0.0.100"))
         });
         nodes[0].signal(Signal::SIGTERM);
         lab.wait(LIMIT, "Prometheus sees the failover", || {
-            result(&lab, "vrrpd_transitions_total{to=\"master\",reason=\"release\"}").is_some()
+            prometheus.query("vrrpd_transitions_total{to=\"master\",reason=\"release\"} == 1").is_some()
         });
         lab.wait(LIMIT, "the alert waits for its minute", || {
-            result(&lab, "ALERTS{alertname=\"VrrpDaemonAway\",alertstate=\"pending\"}").is_some()
+            prometheus.query("ALERTS{alertname=\"VrrpDaemonAway\",alertstate=\"pending\"}").is_some()
         });
         for expression in expressions() {
             // No packet was rejected, and there are no problems, virtual servers, BFD sessions, services or polled nodes.
@@ -136,7 +92,7 @@ fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
                 "_standbys",
             ];
             let is_silent = silent.iter().any(|part| expression.contains(part));
-            assert_eq!(result(&lab, &expression).is_none(), is_silent, "{expression}");
+            assert_eq!(prometheus.query(&expression).is_none(), is_silent, "{expression}");
         }
     });
 }

@@ -6,5 +6,6 @@ mod health;
 pub(crate) mod metrics;
 mod nodes;
 mod privacy;
+mod prometheus;
 mod snmp;
 mod verdicts;

@@ -1,9 +1,10 @@
 //! The part of the configuration that a check client depends on.
 
-use vrrpd_model::config::{ProcessOptions, Scheduling, TlsClient, VrrpScript};
+use vrrpd_model::config::{Probe, ProcessOptions, Scheduling, TlsClient};
 use vrrpd_sys::checker::{CheckNeeds, Vips};
 
 use crate::daemon::ipc::check_client::{Setup, ToCheckClient};
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::tls_reader::ca_files;
@@ -51,16 +52,20 @@ impl ClientSettings {
         Some(Self { setup: ProcessSettings::of(config).setup(needs), ssl_block, ca_files: Vec::new(), vips })
     }
 
-    /// Returns the settings of the client for the probes of `scripts`, or `None` if none of them reads a reply.
-    pub(crate) fn for_probes(process: ProcessSettings, scripts: &[VrrpScript]) -> Option<Self> {
-        Some(Self::for_any_probes(process, scripts)).filter(|settings| settings.setup.needs.reads_replies())
+    /// Returns the settings of the client for the probes in `list`, or `None` if none of them reads a reply.
+    pub(crate) fn for_probes(process: ProcessSettings, list: &ProbeList) -> Option<Self> {
+        Some(Self::for_any_probes(process, list.probes()))
+            .filter(|settings| settings.setup.needs.reads_replies())
     }
 
-    pub(super) fn for_any_probes(process: ProcessSettings, scripts: &[VrrpScript]) -> Self {
+    pub(super) fn for_any_probes<'p>(
+        process: ProcessSettings,
+        probes: impl Iterator<Item = &'p Probe> + Clone,
+    ) -> Self {
         Self {
-            setup: process.setup(CheckNeeds::of_probes(scripts.iter().flat_map(VrrpScript::probes))),
+            setup: process.setup(CheckNeeds::of_probes(probes.clone())),
             ssl_block: TlsClient::default(),
-            ca_files: ca_files(scripts),
+            ca_files: ca_files(probes),
             vips: Vips::default(),
         }
     }

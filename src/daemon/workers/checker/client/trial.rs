@@ -22,7 +22,8 @@ pub(crate) async fn try_probes(checks: Vec<VrrpScript>, process: ProcessSettings
     let Some(longest) = checks.iter().map(timeout).max() else { return results };
     let deadline = Instant::now() + START_TIMEOUT + longest;
     let mut client = CheckClient::new(ClientFailures::of_probes());
-    client.configure(Some(ClientSettings::for_any_probes(process, &checks)));
+    client
+        .configure(Some(ClientSettings::for_any_probes(process, checks.iter().flat_map(VrrpScript::probes))));
     let (mut id, mut running) = (RunId::default(), HashMap::new());
     for check in checks {
         client.start(id.advance(), Job::Script(check.probes().into(), timeout(&check), Closing::Normal));

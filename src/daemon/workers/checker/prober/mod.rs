@@ -1,4 +1,4 @@
-//! Runs the probes of `vrrp_script` blocks, and sends their results to the VRRP process.
+//! Runs the probes of `vrrp_script` blocks and the client probes, and sends their results to the VRRP process.
 //!
 //! The probes have a thread of their own, because the main thread of the checker process can be busy with the IPVS table
 //! for seconds.

@@ -11,7 +11,7 @@ use tracing::debug;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::track::{ProbeKey, RunResult};
 
-use crate::daemon::ipc::probes::{MAX_RESULTS_PER_MESSAGE, ProbeResult};
+use crate::daemon::ipc::probes::{MAX_RESULTS_PER_MESSAGE, ProbeRequest, ProbeResult};
 
 /// Minimum time between two batches of results, each of which wakes the VRRP process.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
@@ -73,18 +73,23 @@ impl Publisher {
         sent.inspect_err(|error| debug!("cannot send probe results to the VRRP process: {error}")).is_ok()
     }
 
-    /// Waits until a new VRRP process requests the latest results, and queues them. Cancel-safe.
-    pub(super) async fn resend_on_request(&mut self) {
-        if self.socket.recv(&mut [0]).await.is_ok() {
-            self.unsent = self.latest.iter().map(|(key, result)| (*key, result.clone())).collect();
-        }
+    /// Waits for a request from the VRRP process. Cancel-safe.
+    pub(super) async fn next_request(&mut self) -> Option<ProbeRequest> {
+        let mut bytes = [0; ProbeRequest::MAX_LEN];
+        let length = self.socket.recv(&mut bytes).await.ok()?;
+        postcard::from_bytes(&bytes[..length]).ok()
+    }
+
+    /// Queues the latest results, for a new VRRP process.
+    pub(super) fn resend(&mut self) {
+        self.unsent = self.latest.iter().map(|(key, result)| (*key, result.clone())).collect();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::daemon::ipc::probes::ResultListener;
+    use crate::daemon::ipc::probes::{MAX_RUNS_PER_REQUEST, ResultListener};
 
     fn at(milliseconds: u64) -> Instant {
         Instant::ZERO + Duration::from_millis(milliseconds)
@@ -113,6 +118,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_largest_request_for_runs_arrives_whole() {
+        let (mut publisher, socket) = pair();
+        let (requested_at, keys) = (Instant::MAX, vec![ProbeKey(u64::MAX); MAX_RUNS_PER_REQUEST]);
+        ResultListener::new(socket).unwrap().request_runs(requested_at, keys.clone());
+        assert_eq!(publisher.next_request().await, Some(ProbeRequest::Resend));
+        assert_eq!(
+            publisher.next_request().await,
+            Some(ProbeRequest::RunClientProbes { requested_at, keys })
+        );
+    }
+
+    #[tokio::test]
     async fn a_full_socket_leaves_one_result_per_check_queued() {
         let (mut publisher, _unread) = pair();
         for second in 0..100_000 {
@@ -129,7 +146,8 @@ mod tests {
         publisher.send_if_due(at(0));
         StdUnixDatagram::from(socket.try_clone().unwrap()).recv(&mut [0]).unwrap();
         let mut listener = ResultListener::new(socket).unwrap();
-        publisher.resend_on_request().await;
+        assert_eq!(publisher.next_request().await, Some(ProbeRequest::Resend));
+        publisher.resend();
         publisher.send_if_due(at(1_000));
         assert_eq!(listener.next().await, [(ProbeKey(0), passed(0))]);
     }

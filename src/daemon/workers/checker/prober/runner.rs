@@ -9,27 +9,29 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use tokio::sync::watch;
 use tracing::warn;
-use vrrpd_model::config::{Probe, VrrpScript};
+use vrrpd_model::config::Probe;
 use vrrpd_model::units::{Instant, LogLimit};
-use vrrpd_proto::track::{ProbeKey, ProbeRun, ProbeSchedule, RunResult};
+use vrrpd_proto::track::{ClientProbeMonitor, ProbeKey, ProbeRun, ProbeSchedule, RunResult};
 use vrrpd_sys::checker::{Closing, PortBudget};
 use vrrpd_sys::kernel::{self, DeadlineTimer};
 
 use super::publisher::Publisher;
 use super::runs::Runs;
 use crate::daemon::ipc::check_client::RunOutcome;
-use crate::daemon::ipc::probes::key_of;
+use crate::daemon::ipc::probes::{ProbeList, ProbeRequest, key_of};
 use crate::daemon::workers::checker::client::ProcessSettings;
 
 /// Minimum time between two warnings about probes that cannot be started.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of runs that a shortage never limits, because so few cannot be its cause.
 const MIN_RUN_LIMIT: usize = 32;
+/// Older requests for client probes have queued up while no checker process was running, and would all run at once.
+const MAX_REQUEST_AGE: Duration = Duration::from_secs(1);
 
 /// What the main thread tells the probe thread to run.
 #[derive(Clone, Default)]
 pub(super) struct Plan {
-    pub(super) scripts: Vec<VrrpScript>,
+    pub(super) list: ProbeList,
     /// The settings for a check client; `None` in an unprivileged process, which needs none.
     pub(super) client: Option<ProcessSettings>,
 }
@@ -38,6 +40,8 @@ pub(super) struct Plan {
 pub(super) struct Runner {
     checks: FxHashMap<ProbeKey, Check>,
     schedule: ProbeSchedule,
+    /// These have no schedule here, because only the VRRP process knows when they can run.
+    client_probes: FxHashMap<ProbeKey, Check>,
     runs: Runs,
     /// While this many runs are in progress, checks whose last run has failed must wait. It is lowered after a shortage,
     /// so that dead servers cannot take all file descriptors from the checks that pass.
@@ -58,12 +62,20 @@ struct Check {
     has_failed: bool,
 }
 
+impl Check {
+    fn new(probes: &[Probe], interval: Duration, ports: &mut PortBudget) -> Self {
+        let connections = probes.iter().filter(|probe| matches!(probe, Probe::Tcp(_) | Probe::Http(_)));
+        Self { probes: probes.into(), closing: ports.allot(connections.count(), interval), has_failed: false }
+    }
+}
+
 impl Runner {
     /// Creates a runner without checks. Must be called within the tokio runtime.
     pub(super) fn new(runs: Runs, publisher: Publisher, wakes_at: Arc<AtomicU64>) -> io::Result<Self> {
         Ok(Self {
             checks: FxHashMap::default(),
             schedule: ProbeSchedule::default(),
+            client_probes: FxHashMap::default(),
             runs,
             run_limit: usize::MAX,
             waiting: VecDeque::new(),
@@ -100,28 +112,56 @@ impl Runner {
                 ended = self.runs.next() => for (run, outcome) in ended {
                     self.finish(run, outcome);
                 },
-                () = self.publisher.resend_on_request() => {}
+                request = self.publisher.next_request() => match request {
+                    Some(ProbeRequest::Resend) => self.publisher.resend(),
+                    Some(ProbeRequest::RunClientProbes { requested_at, keys }) => {
+                        self.start_client_probes(requested_at, &keys);
+                    }
+                    None => {}
+                },
                 result = self.timer.expired() => result?,
             }
         }
     }
 
-    fn configure(&mut self, Plan { scripts, client }: Plan) {
-        let keys: Vec<ProbeKey> = scripts.iter().map(key_of).collect();
+    fn configure(&mut self, Plan { list, client }: Plan) {
+        let keys: Vec<ProbeKey> = list.checks().iter().map(key_of).collect();
         let before = std::mem::take(&mut self.checks);
         let mut ports = PortBudget::default();
-        for (key, script) in keys.iter().zip(&scripts) {
+        for (key, script) in keys.iter().zip(list.checks()) {
             let has_failed = before.get(key).is_some_and(|check| check.has_failed);
-            let connections =
-                script.probes().iter().filter(|probe| matches!(probe, Probe::Tcp(_) | Probe::Http(_)));
-            let closing = ports.allot(connections.count(), script.interval);
-            self.checks.insert(*key, Check { probes: script.probes().into(), closing, has_failed });
+            let check = Check::new(script.probes(), script.interval, &mut ports);
+            self.checks.insert(*key, Check { has_failed, ..check });
         }
-        self.runs.retain(|key| self.checks.contains_key(key));
-        self.runs.configure(&scripts, client);
-        self.waiting.retain(|run| self.checks.contains_key(&run.key));
-        self.publisher.retain(|key| self.checks.contains_key(key));
-        self.schedule.configure(kernel::now(), keys.into_iter().zip(&scripts));
+        self.client_probes.clear();
+        for client_probe in list.client_probes() {
+            let check = Check::new(&client_probe.probes, ClientProbeMonitor::INTERVAL, &mut ports);
+            self.client_probes.insert(key_of(client_probe), check);
+        }
+
+        let is_configured =
+            |key: &ProbeKey| self.checks.contains_key(key) || self.client_probes.contains_key(key);
+        self.runs.retain(is_configured);
+        self.runs.configure(&list, client);
+        self.waiting.retain(|run| is_configured(&run.key));
+        self.publisher.retain(is_configured);
+        self.schedule.configure(kernel::now(), keys.into_iter().zip(list.checks()));
+    }
+
+    fn start_client_probes(&mut self, requested_at: Instant, keys: &[ProbeKey]) {
+        let now = kernel::now();
+        if now.since(requested_at) > MAX_REQUEST_AGE {
+            return;
+        }
+        for &key in keys {
+            // The checks on which an election depends must keep their file descriptors.
+            if self.runs.count() < self.run_limit
+                && let Some(check) = self.client_probes.get(&key)
+            {
+                let run = ProbeRun::new(key, ClientProbeMonitor::INTERVAL, now);
+                self.runs.start(now, run, check.probes.clone(), check.closing);
+            }
+        }
     }
 
     fn start_due(&mut self, now: Instant) {
@@ -146,7 +186,6 @@ impl Runner {
     }
 
     fn finish(&mut self, run: ProbeRun, outcome: RunOutcome) {
-        let Some(check) = self.checks.get_mut(&run.key) else { return };
         let now = kernel::now();
         let cause = match outcome {
             RunOutcome::Passed => None,
@@ -159,9 +198,12 @@ impl Runner {
                 return self.schedule.postpone(now, run);
             }
         };
-        if self.schedule.finish(now, run, cause.is_none()) {
+        if let Some(check) = self.checks.get_mut(&run.key) {
+            if !self.schedule.finish(now, run, cause.is_none()) {
+                return;
+            }
             check.has_failed = cause.is_some();
-            self.publisher.publish(run.key, RunResult::of_probes(now, cause));
         }
+        self.publisher.publish(run.key, RunResult::of_probes(now, cause));
     }
 }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::config::{Probe, TlsClient, VrrpScript};
+use vrrpd_model::config::{Probe, TlsClient};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::track::{ProbeKey, ProbeRun};
 use vrrpd_sys::checker::{CheckNeeds, Closing, TlsFileSource, Vips};
 
 use crate::daemon::ipc::check_client::{Job, RunId, RunOutcome};
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::process::heartbeat;
 use crate::daemon::workers::checker::client::{CheckClient, ClientFailures, ClientSettings, ProcessSettings};
 use crate::daemon::workers::checker::executor::Executor;
@@ -34,11 +35,11 @@ impl Runs {
         }
     }
 
-    /// Prepares to run the probes of `scripts`, and to read their `ca_file` again. `client` is `None` in an
+    /// Prepares to run the probes in `list`, and to read their `ca_file` again. `client` is `None` in an
     /// unprivileged process.
-    pub(super) fn configure(&mut self, scripts: &[VrrpScript], client: Option<ProcessSettings>) {
+    pub(super) fn configure(&mut self, list: &ProbeList, client: Option<ProcessSettings>) {
         self.local.configure(TlsClient::default(), Vips::default());
-        self.client.configure(client.and_then(|process| ClientSettings::for_probes(process, scripts)));
+        self.client.configure(client.and_then(|process| ClientSettings::for_probes(process, list)));
     }
 
     /// Cancels the runs of the checks that a reload has removed.

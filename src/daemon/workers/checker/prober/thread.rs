@@ -7,7 +7,6 @@ use std::{io, thread};
 
 use tokio::sync::watch;
 use tracing::error;
-use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::Problem;
 use vrrpd_sys::checker::{TlsFileRequests, TlsFileSource};
@@ -17,6 +16,7 @@ use super::runner::{Plan, Runner};
 use super::runs::Runs;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::checker::FromChecker;
+use crate::daemon::ipc::probes::ProbeList;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::tls_reader::ca_files;
@@ -46,11 +46,11 @@ impl Prober {
         }
     }
 
-    /// Reads the `ca_file` of each probe of `checks`, for a process that is about to drop its privileges.
+    /// Reads the `ca_file` of each probe in `list`, for a process that is about to drop its privileges.
     /// Later reads go to the returned queue.
-    pub(crate) fn preload_ca_files(&mut self, checks: &[VrrpScript]) -> TlsFileRequests {
+    pub(crate) fn preload_ca_files(&mut self, list: &ProbeList) -> TlsFileRequests {
         let (source, requests) = TlsFileSource::delegated();
-        self.tls_files = source.preloading(ca_files(checks));
+        self.tls_files = source.preloading(ca_files(list.probes()));
         requests
     }
 
@@ -64,18 +64,18 @@ impl Prober {
         self.client_failures.problem(now)
     }
 
-    /// Replaces the checks to run, and confirms that to the supervisor.
+    /// Replaces the probes to run, and confirms that to the supervisor.
     pub(crate) fn configure(
         &mut self,
-        checks: Vec<VrrpScript>,
+        list: ProbeList,
         supervisor: &mut Sender<FromChecker>,
     ) -> io::Result<()> {
-        let has_checks = !checks.is_empty();
-        if let Some(socket) = self.socket.take_if(|_| has_checks) {
+        let has_probes = !list.is_empty();
+        if let Some(socket) = self.socket.take_if(|_| has_probes) {
             self.spawn(socket).context("start the thread for probes")?;
         }
-        self.plan.send_modify(|plan| plan.scripts = checks);
-        if has_checks {
+        self.plan.send_modify(|plan| plan.list = list);
+        if has_probes {
             supervisor.report(&FromChecker::Probing);
         }
         Ok(())
@@ -103,7 +103,7 @@ impl Prober {
     /// With probes, the supervisor's timeout counts from when the next heartbeat is due. A hang then always lasts that
     /// timeout, and its effect on a check does not depend on how old the last heartbeat happened to be.
     pub(crate) fn heartbeat(&self, now: Instant) -> Instant {
-        if self.plan.borrow().scripts.is_empty() {
+        if self.plan.borrow().list.is_empty() {
             return now;
         }
         now.min(Instant::from_nanos(self.wakes_at.load(Ordering::Relaxed))) + heartbeat::INTERVAL

@@ -20,7 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after each poll, so that local clients cannot flood the other nodes.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The task that polls the other nodes. Without `nodes` it has no timer and opens no socket.
+/// The task that polls the other nodes. It also reports the verdicts periodically if the configuration monitors them,
+/// and otherwise has no timer.
 pub(crate) struct Poller {
     rounds: mpsc::Receiver<PollRound>,
 }
@@ -48,7 +49,7 @@ async fn run(service: Rc<ControlService>, rounds: mpsc::Sender<PollRound>) {
     loop {
         tokio::select! {
             biased;
-            _ = ticks.tick(), if service.update(|cache| cache.nodes.is_enabled()) => {
+            _ = ticks.tick(), if service.update(|cache| cache.monitors_verdicts()) => {
                 let own_report = service.refresh(Needs::Report, MAX_REPORT_AGE);
                 let ((), is_fresh) = tokio::join!(poll(&service), own_report);
                 if is_fresh {

@@ -115,3 +115,22 @@ fn a_route_that_the_kernel_rejects_is_reported() {
     site.restore(1);
     site.assert_healthy();
 }
+
+#[test]
+fn dropped_packets_to_the_vip_are_reported_unless_the_node_is_a_gateway() {
+    let lab = Lab::new(2);
+    let set_forwarding = |value| {
+        for number in [1, 2] {
+            lab.host(number).set_sysctl("net/ipv4/ip_forward", value);
+        }
+    };
+    set_forwarding("1");
+    let mut site = Site::start(&lab, "", "no_accept");
+    set_forwarding("0");
+    site.assert_reports(1, critical(Code::VipBlocked, "web", "`no_accept` drops all packets"));
+    site.assert_reports(2, warning(Code::VipBlocked, "web", "would drop"));
+    for number in [1, 2] {
+        site.reload_with(number, "no_accept", "");
+    }
+    site.assert_healthy();
+}

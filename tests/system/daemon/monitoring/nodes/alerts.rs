@@ -13,7 +13,6 @@ use crate::daemon::notify::fifos::Reader;
 use crate::daemon::notify::smtp::{Behavior, Relay};
 use crate::harness::cli::run_command;
 use crate::harness::node::{Node, Program};
-use crate::harness::script::executable;
 
 /// A node with a notify FIFO and a `notify_alert` script.
 struct Watched {
@@ -24,14 +23,11 @@ struct Watched {
 impl Watched {
     /// Returns the configuration of node `number` with all alert channels.
     fn configuration(site: &Site, number: usize, instance: &str) -> String {
-        let (fifo, calls) = (site.file("fifo", number), site.file("calls", number));
-        let commands = format!("echo \"$*\" >>{}", calls.display());
-        let script = executable(calls.parent().unwrap(), &format!("alert{number}"), &commands);
         let global = format!(
-            "notify_fifo {}\n@vrrpd notify_alert {}\nnotification_email {{\nops@example.org\n}}\n\
+            "notify_fifo {}\n{}\nnotification_email {{\nops@example.org\n}}\n\
              smtp_server 10.0.0.254 2525\nsmtp_helo_name lb{number}",
-            fifo.display(),
-            script.display()
+            site.file("fifo", number).display(),
+            site.alert_script(number)
         );
         site.configuration(number, &global, &format!("smtp_alert\n{instance}"))
     }

@@ -3,7 +3,9 @@
 mod site;
 
 mod alerts;
+mod client_probes;
 mod commands;
 mod drift;
+mod outages;
 mod polling;
 mod views;

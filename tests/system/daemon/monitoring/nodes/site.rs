@@ -13,6 +13,7 @@ use crate::daemon::notify::fifos::public_directory;
 use crate::harness::cli::run_command;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
+use crate::harness::script::executable;
 
 /// Time limit for anything that is certain to happen.
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
@@ -43,6 +44,29 @@ impl Site {
             self.file("failed", number).display(),
             160 - 10 * number,
         )
+    }
+
+    /// Like [`Self::configuration`], but without the `nodes` line.
+    pub(super) fn unpolled_configuration(&self, number: usize, global: &str, instance: &str) -> String {
+        self.configuration(number, global, instance).replace("@vrrpd nodes", "# nodes")
+    }
+
+    /// Returns the line of `global_defs` for a `notify_alert` script that records its calls on node `number`.
+    pub(super) fn alert_script(&self, number: usize) -> String {
+        let commands = format!("echo \"$*\" >>{}", self.file("calls", number).display());
+        let script = executable(self.directory.path(), &format!("alert{number}"), &commands);
+        format!("@vrrpd notify_alert {}", script.display())
+    }
+
+    /// Returns one line with the arguments of each call of [`Self::alert_script`].
+    pub(super) fn alert_calls(&self, number: usize) -> String {
+        fs::read_to_string(self.file("calls", number)).unwrap_or_default()
+    }
+
+    #[track_caller]
+    pub(super) fn wait_for_alert_calls(&self, number: usize, expected: &str) {
+        self.lab.host(number).wait(LIMIT, || self.alert_calls(number).len() >= expected.len());
+        assert_eq!(self.alert_calls(number), expected);
     }
 
     /// Starts node `number`, and waits until `web` has a master: this node if `number` is 1, otherwise another.

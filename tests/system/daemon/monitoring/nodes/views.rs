@@ -118,7 +118,7 @@ fn a_node_that_cannot_take_over_reports_whether_another_is_master() {
     let [first, second] = [1, 2].map(|number| site.start(number, &without_nodes(number)));
     let status = |node: &Node, parts: &[&str]| wait_for(node, || run_command(node, &["status"]).1, parts);
     site.set_check(1, false);
-    status(&first, &["lb1: CRITICAL", "web is served by 10.0.0.2"]);
+    status(&first, &["lb1: CRITICAL", "web is held by 10.0.0.2"]);
     assert_eq!(run_command(&first, &["wait", "web", "served"]).0, Some(0));
     assert_eq!(run_command(&first, &["maintenance", "on", "web"]).0, Some(0));
     site.set_check(1, true);
@@ -129,7 +129,7 @@ fn a_node_that_cannot_take_over_reports_whether_another_is_master() {
     status(&first, &["lb1: CRITICAL", "web is on no node", "Run `vrrpd maintenance off web` on lb1"]);
     assert!(run_command(&first, &["status", "--check"]).1.starts_with("CRITICAL - no_master web: "));
     assert_eq!(run_command(&first, &["maintenance", "off", "web"]).0, Some(0));
-    status(&first, &["lb1: OK", "web is served by lb1"]);
+    status(&first, &["lb1: OK", "web is held by lb1"]);
     assert!(first.has_address(VIP));
 }
 

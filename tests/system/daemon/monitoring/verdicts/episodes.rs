@@ -22,6 +22,12 @@ pub(super) enum Action {
     /// The node's firewall drops incoming adverts.
     BlockAdverts,
     AllowAdverts,
+    /// The node's firewall drops the service's port, except on the loopback interface.
+    DropPort,
+    AcceptPort,
+    /// The service is restarted to listen only on the node's own addresses.
+    BindToOwnAddresses,
+    BindToAllAddresses,
     /// The switch stops forwarding for the node, which keeps its carrier.
     Isolate,
     Rejoin,
@@ -107,6 +113,8 @@ pub(super) const EPISODES: &[Episode] = &[
     routine("update", &[(Reload, AllVrrpd), (Upgrade, AllVrrpd), (Restart, Active)]),
     fault("all services", &[(StopService, All), (StartService, All)]),
     fault("firewall", &[(BlockAdverts, Backup), (AllowAdverts, Backup)]),
+    fault("master port", &[(DropPort, Master), (AcceptPort, Master)]),
+    fault("master listener", &[(BindToOwnAddresses, Master), (BindToAllAddresses, Master)]),
     fault("all power", &[(CutPower, All), (Boot, All)]),
     fault("master service", &[(StopService, Master), (StartService, Master)]),
     fault("master link", &[(Unplug, Master), (Plug, Master)]),

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::fmt;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -36,9 +36,15 @@ pub(super) enum Choice {
     Unpolled,
     /// A `nodes` line lists the nodes that run vrrpd.
     Polled,
+    Unprobed,
+    /// Each instance has a `client_probe`.
+    Probed,
+    /// The instances track no check. No generated layout has this choice or the next.
+    Unchecked,
+    Strict,
 }
 
-const DIMENSIONS: [&[Choice]; 10] = [
+const DIMENSIONS: [&[Choice]; 11] = [
     &[TwoNodes, ThreeNodes],
     &[Multicast, Unicast],
     &[Ipv4, Ipv6],
@@ -49,6 +55,7 @@ const DIMENSIONS: [&[Choice]; 10] = [
     &[Unweighted, Weighted],
     &[OnlyVrrpd, KeepalivedFirst, KeepalivedLast],
     &[Unpolled, Polled],
+    &[Unprobed, Probed],
 ];
 
 /// One choice of each dimension.
@@ -56,6 +63,10 @@ const DIMENSIONS: [&[Choice]; 10] = [
 pub(super) struct Layout(Vec<Choice>);
 
 impl Layout {
+    pub(super) fn new(choices: &[Choice]) -> Self {
+        Self(choices.to_vec())
+    }
+
     /// Returns at least `count` layouts, among which every pair of choices occurs.
     pub(super) fn covering(seed: u64, count: usize) -> Vec<Self> {
         let mut candidates = Self::all();
@@ -131,6 +142,9 @@ impl Layout {
 
     pub(super) fn configuration(&self, node: usize, check: &Path) -> String {
         let mut text = format!("global_defs {{\nrouter_id lb{node}\nvrrp_version 3\nscript_user root\n");
+        if self.has(Strict) {
+            text += "vrrp_strict\n";
+        }
         if self.has(Polled) {
             let listeners: Vec<_> = self.vrrpd_nodes().map(|node| format!("10.1.0.{node}:9165")).collect();
             text += &format!("@vrrpd metrics 10.1.0.{node}:9165\n@vrrpd nodes {}\n", listeners.join(" "));
@@ -155,7 +169,11 @@ impl Layout {
         let peers: String = peers.map(|peer| format!("{}\n", self.address(peer))).collect();
         let options = [
             (self.has(Nopreempt), "nopreempt\n"),
-            (self.has(Ungrouped), "track_script {\nhaproxy\n}\n"),
+            (self.has(Ungrouped) && !self.has(Unchecked), "track_script {\nhaproxy\n}\n"),
+            (
+                self.has(Probed),
+                &format!("@vrrpd client_probe http://{}/\n", SocketAddr::new(self.address(vrid), 80)),
+            ),
             (has_vmac, &format!("use_vmac vmac{vrid}\n")),
             (has_vmac && self.has(Unicast), "vmac_xmit_base\n"),
             (

@@ -2,6 +2,7 @@
 //!
 //! `tests/README.md` describes the environment variables.
 
+mod client_probes;
 mod episodes;
 mod layout;
 mod observer;

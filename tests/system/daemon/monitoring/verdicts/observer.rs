@@ -34,6 +34,12 @@ pub(super) struct Sample {
     pub(super) reports: BTreeMap<usize, Value>,
 }
 
+impl Sample {
+    pub(super) fn has_same_holders(&self, other: &Self) -> bool {
+        self.vips.iter().zip(&other.vips).all(|(own, other)| own.holders == other.holders)
+    }
+}
+
 pub(super) struct Observer<'l> {
     layout: &'l Layout,
     client: Arc<Namespace>,

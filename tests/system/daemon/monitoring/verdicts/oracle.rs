@@ -114,7 +114,9 @@ impl<'a> Oracle<'a> {
             return None;
         }
         let is_visible = |vip: &Vip| {
-            vip.holders.iter().all(|node| self.layout.runs_vrrpd(*node))
+            vip.holders
+                .iter()
+                .all(|node| self.layout.runs_vrrpd(*node) && !self.conditions[node].hides_service)
                 || self.running().any(|node| self.can_observe(node, vip, outage))
         };
         let affected = || self.vips.iter().filter(|vip| Outage::of(vip) == Some(outage));
@@ -137,12 +139,25 @@ impl<'a> Oracle<'a> {
                 !self.conditions[&node].is_unplugged
                     || self.layout.nodes().all(|other| self.knows(node, other))
             }
-            Outage::MasterFailing => known_holders == 1,
+            Outage::MasterFailing => {
+                let is_hidden = vip.holders.iter().any(|holder| self.conditions[holder].hides_service);
+                known_holders == 1 && !is_hidden || self.knows_client_probe(node, vip)
+            }
             Outage::SplitBrain => {
                 let share_a_link = vip.holders.iter().all(|holder| !self.conditions[holder].is_isolated);
                 known_holders > 1 || share_a_link && vip.holders.contains(&node)
             }
         }
+    }
+
+    /// Whether `node` has access to a node that runs a client probe for `vip`.
+    fn knows_client_probe(&self, node: usize, vip: &Vip) -> bool {
+        let probes = |other: usize| {
+            let condition = self.conditions[&other];
+            !vip.holders.contains(&other) && !condition.is_unplugged && !condition.is_isolated
+        };
+        self.layout.has(Choice::Probed)
+            && self.running().any(|other| probes(other) && self.knows(node, other))
     }
 
     /// Returns the verdicts that `node` may give: the true one, and those that fit all that it can observe.

@@ -8,7 +8,7 @@ use std::{env, thread};
 use serde_json::Value;
 
 use super::episodes::{Action, EPISODES, Episode, START};
-use super::layout::Layout;
+use super::layout::{Choice, Layout};
 use super::observer::Sample;
 use super::oracle::{Mistake, Oracle, Outage};
 use super::prometheus::Recording;
@@ -22,7 +22,9 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 const SETTLE_TIME: Duration = Duration::from_secs(6);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The reports must be right this soon after the facts last changed, and then stay so for `HOLD_TIME`.
-const VERDICT_DEADLINE: Duration = Duration::from_secs(15);
+pub(super) const VERDICT_DEADLINE: Duration = Duration::from_secs(15);
+/// The deadline after a change of master, whose first failures a client probe ignores.
+pub(super) const NEW_MASTER_DEADLINE: Duration = Duration::from_secs(45);
 const HOLD_TIME: Duration = Duration::from_secs(2);
 
 #[test]
@@ -128,10 +130,13 @@ fn settle(layout: &Layout, site: &Site<'_>, samples: &mut Vec<Sample>) -> Option
         }
         samples.push(sample);
         let sample = samples.last().unwrap();
+        let has_new_master = samples.iter().any(|earlier| !earlier.has_same_holders(sample));
+        let deadline =
+            if has_new_master && layout.has(Choice::Probed) { NEW_MASTER_DEADLINE } else { VERDICT_DEADLINE };
         match Oracle::new(layout, site.conditions(), &sample.vips)
             .judge(&sample.reports, baseline().is_none())
         {
-            Some((mistake, expected)) if now - changed_at > VERDICT_DEADLINE => {
+            Some((mistake, expected)) if now - changed_at > deadline => {
                 return Some((mistake, format!("{expected}{}", describe(sample))));
             }
             Some(_) => wrong_at = now,

@@ -20,10 +20,13 @@ use crate::harness::node::{Node, Program};
 /// Time limit for anything that is certain to happen.
 const LIMIT: Duration = Duration::from_secs(30);
 const HAPROXY: &str = "global\n maxconn 50\n nbthread 1\n\
-                       frontend web\n mode http\n timeout client 5s\n bind :::80 v4v6\n http-request return status 200\n";
+                       frontend web\n mode http\n timeout client 5s\n http-request return status 200\n";
+const ALL_ADDRESSES: &str = ":::80 v4v6";
 const CHECK: &str = "exec 3<> /dev/tcp/127.0.0.1/80\n";
 const FIREWALL: &str =
     "table inet firewall { chain input { type filter hook input priority 0; meta l4proto 112 drop; }; }";
+const PORT_FIREWALL: &str =
+    "table inet ports { chain input { type filter hook input priority 0; iif != lo tcp dport 80 drop; }; }";
 
 /// What the test has done to a host. The default is a healthy one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +37,8 @@ pub(super) struct Condition {
     pub(super) is_unplugged: bool,
     pub(super) blocks_adverts: bool,
     pub(super) is_isolated: bool,
+    /// The service does not answer on the VIPs, but the node's own check passes.
+    pub(super) hides_service: bool,
 }
 
 impl Condition {
@@ -52,6 +57,8 @@ impl Condition {
             Unplug | Plug => Self { is_unplugged: action == Unplug, ..self },
             BlockAdverts | AllowAdverts => Self { blocks_adverts: action == BlockAdverts, ..self },
             Isolate | Rejoin => Self { is_isolated: action == Isolate, ..self },
+            DropPort | BindToOwnAddresses => Self { hides_service: true, ..self },
+            AcceptPort | BindToAllAddresses => Self { hides_service: false, ..self },
             Reload | Upgrade | Restart => self,
         }
     }
@@ -84,7 +91,6 @@ impl<'l> Site<'l> {
             }
         }
         let directory = sandbox::directory();
-        fs::write(directory.path().join("haproxy.cfg"), HAPROXY).unwrap();
         fs::write(directory.path().join("check"), CHECK).unwrap();
         let (conditions, daemons, services, failed_command) = Default::default();
         Self {
@@ -97,6 +103,14 @@ impl<'l> Site<'l> {
             directory,
             lab,
         }
+    }
+
+    pub(super) fn lab(&self) -> &Lab {
+        &self.lab
+    }
+
+    pub(super) fn daemon(&self, node: usize) -> &Node {
+        &self.daemons[&node]
     }
 
     pub(super) fn conditions(&self) -> &BTreeMap<usize, Condition> {
@@ -130,7 +144,13 @@ impl<'l> Site<'l> {
             Action::EnterMaintenance => self.command(node, &["maintenance", "on", "--all"]),
             Action::LeaveMaintenance => self.command(node, &["maintenance", "off", "--all"]),
             Action::StopService => self.stop_service(node),
-            Action::StartService => self.start_service(node),
+            Action::StartService => self.start_service(node, ALL_ADDRESSES),
+            Action::DropPort => self.nft(node, PORT_FIREWALL),
+            Action::AcceptPort => self.nft(node, "delete table inet ports"),
+            Action::BindToOwnAddresses => {
+                self.start_service(node, &format!("127.0.0.1:80,{}:80", self.layout.address(node)));
+            }
+            Action::BindToAllAddresses => self.start_service(node, ALL_ADDRESSES),
             Action::Unplug => host.unplug(),
             Action::Plug => host.plug(),
             Action::BlockAdverts => self.nft(node, FIREWALL),
@@ -162,7 +182,7 @@ impl<'l> Site<'l> {
         let host = self.lab.host(node);
         host.plug();
         host.plug_second();
-        self.start_service(node);
+        self.start_service(node, ALL_ADDRESSES);
         self.lab.wait(LIMIT, "the link is up", || host.ip_output("link show eth0").contains("state UP"));
         self.start_daemon(node);
     }
@@ -204,11 +224,18 @@ impl<'l> Site<'l> {
         }
     }
 
-    fn start_service(&mut self, node: usize) {
+    /// Starts HAProxy with the listeners `bind`. A running one is stopped only afterwards, so that no check fails.
+    fn start_service(&mut self, node: usize, bind: &str) {
+        let file = self.directory.path().join(format!("haproxy{node}.cfg"));
+        fs::write(&file, format!("{HAPROXY} bind {bind}\n")).unwrap();
         let mut command = Command::new("haproxy");
-        command.args(["-q", "-f"]).arg(self.directory.path().join("haproxy.cfg")).stdin(Stdio::null());
-        let child = self.lab.host(node).namespace().inside(|| command.spawn());
-        self.services.insert(node, child.expect("haproxy is installed"));
+        command.args(["-q", "-f"]).arg(file).stdin(Stdio::null());
+        let host = self.lab.host(node);
+        let child = host.namespace().inside(|| command.spawn()).expect("haproxy is installed");
+        let owner = format!("pid={},", child.id());
+        self.lab.wait(LIMIT, "HAProxy listens", || host.output("ss -Hltnp").contains(&owner));
+        self.stop_service(node);
+        self.services.insert(node, child);
         self.lab.wait(LIMIT, "HAProxy responds", || is_answered(&self.lab.bridge, self.layout.address(node)));
     }
 
