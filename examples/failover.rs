@@ -45,6 +45,7 @@ fn configuration(name: &str, priority: u8) -> String {
             interface eth0
             virtual_router_id 51
             priority {priority}
+            @vrrpd client_probe tcp {VIP}:80
             virtual_ipaddress {{
                 {VIP}/24
             }}
@@ -69,14 +70,15 @@ fn demonstrate() -> io::Result<()> {
     let mut lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
     request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
     let mut lb2 = Daemon::start_embedded(&host2, directory.path(), &configuration("lb2", 100))?;
-    wait_until_backup(&lb2)?;
-    print_line("   lb1 holds the VIP and answers the client.")?;
-    print_status("lb1", &lb1)?;
+    wait_until_verified(&lb2)?;
+    print_line("   lb1 holds the VIP and answers the client. lb2 verifies that with its client probe.")?;
+    print_status("lb2", &lb2)?;
 
     print_line("2. The service on lb1 stops, so its health check fails.")?;
     drop(service1);
     let outage = request_until(&client, "lb2").map_err(|error| lb2.with_log(&error))?;
     print_move("lb2", outage)?;
+    wait_until_verified(&lb1)?;
     print_status("lb1", &lb1)?;
     print_status("lb2", &lb2)?;
 
@@ -102,10 +104,10 @@ fn demonstrate() -> io::Result<()> {
     lb1.stop()
 }
 
-fn wait_until_backup(daemon: &Daemon<'_>) -> io::Result<()> {
+fn wait_until_verified(daemon: &Daemon<'_>) -> io::Result<()> {
     let started = Instant::now();
     loop {
-        match run(daemon, &["wait", "web", "backup"]) {
+        match run(daemon, &["wait", "web", "verified"]) {
             // The control socket may not exist yet.
             Err(_) if started.elapsed() < TIMEOUT => thread::sleep(REQUEST_INTERVAL),
             result => return result.map(drop),

@@ -56,6 +56,7 @@ vrrp_instance web {
     interface eth0
     virtual_router_id 51
     priority $priority
+    client_probe http://192.0.2.100/health
     virtual_ipaddress {
         192.0.2.100/24
     }
@@ -92,7 +93,7 @@ ip link add lan up type bridge mcast_snooping 0
 ip address add 192.0.2.254/24 dev lan
 start_node lb1 192.0.2.1 150
 start_node lb2 192.0.2.2 100
-wait_for_page "web is served by lb1, with lb2 as standby"
+wait_for_page "web is served by lb1 (verified by lb2), with lb2 as standby"
 
 kill "$(cat lb1/haproxy.pid)"
 failover=("web is served by lb2" "MASTER 100" "BACKUP 90" "Health check haproxy failed")
