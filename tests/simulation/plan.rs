@@ -47,12 +47,14 @@ fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
         ("priority 150", "priority 150;use_vmac", "use_vmac", "Interruption web, InstanceRestart web"),
         ("priority 150", "priority 150;advert_int 2", "advert_int 1 -> 2", "SplitBrain web"),
         ("priority 150", "priority 150;track_interface {;eth1;}", "track_interface", "VipMove web"),
-        ("interval 1", "interval 2", "~ change check check: interval", ""),
-        ("interval 1", "interval 1;timeout 0.5", "~ change check check: timeout", "VipMove web"),
+        ("interval 1", "interval 2", "~ change check check: interval 1 -> 2", ""),
+        ("interval 1", "interval 1;rise 2;fall 3", "~ change check check: rise 1 -> 2, fall 1 -> 3", ""),
+        ("interval 1", "interval 1;timeout 0.5", "~ change check check: timeout unset -> 0.5", "VipMove web"),
         ("virtual_server", group, "+ add sync group both", "VipMove mail, VipMove web"),
         ("server 10.0.0.100 80", "server_group g {;10.0.0.100 80;};virtual_server group g", "group:g", ""),
         ("100 80", "100 81", "- remove virtual server", "Interruption 10.0.0.100:80/tcp"),
         ("weight 1", "weight 2", "real server 10.1.0.1:80 of 10.0.0.100:80/tcp: weight 1 -> 2", ""),
+        ("lb_algo rr", "lb_algo rr;persistence_timeout 60", "persistence_timeout unset -> 60", ""),
         ("10.1.0.1", "10.1.0.2", "- remove real server 10.1.0.1:80", "Interruption 10.0.0.100:80/tcp"),
     ] {
         let plan = plan_of(PLAIN, from, to, Facts::default());
@@ -62,6 +64,21 @@ fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
             text.contains(change) && found.join(", ") == impacts && plan.rejection.is_none(),
             "{to}: {text}"
         );
+    }
+}
+
+#[test]
+fn mail_and_snmp_settings_are_listed_separately() {
+    let text =
+        format!("global_defs {{;smtp_server 10.0.0.25;notification_email {{;ops@example.com;}};}};{PLAIN}");
+    for (line, expected) in [
+        ("smtp_alert", "email settings"),
+        ("smtp_alert_vrrp", "email settings"),
+        ("smtp_alert_checker", "email settings"),
+        ("enable_traps", "SNMP settings"),
+    ] {
+        let plan = plan_of(&text, "smtp_server", &format!("{line};smtp_server"), Facts::default());
+        assert_eq!(plan.changes[0].settings, [expected], "{line}");
     }
 }
 

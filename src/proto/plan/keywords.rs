@@ -1,10 +1,11 @@
 //! Names the keywords in which two versions of a block differ. Only values that cannot be secret are shown.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::config::{
-    GlobalDefs, LeaseStore, Model, ProcessOptions, Scheduling, SyncGroup, Transport, VirtualServer,
+    GlobalDefs, LeaseStore, Model, ProcessOptions, Scheduling, Snmp, SyncGroup, Transport, VirtualServer,
     VrrpInstance, VrrpScript, VrrpService, VrrpTakeover,
 };
 
@@ -28,6 +29,15 @@ fn value<T: PartialEq + Display>(keyword: &str, old: T, new: T) -> Option<String
 fn optional<T: Display>(keyword: &str, old: Option<T>, new: Option<T>) -> Option<String> {
     let [old, new] = [old, new].map(|one| one.map_or("unset".to_owned(), |one| one.to_string()));
     value(keyword, old, new)
+}
+
+/// Shows a time in seconds, as the configuration has it.
+fn seconds(keyword: &str, old: Duration, new: Duration) -> Option<String> {
+    value(keyword, old.as_secs_f64(), new.as_secs_f64())
+}
+
+fn optional_seconds(keyword: &str, old: Option<Duration>, new: Option<Duration>) -> Option<String> {
+    optional(keyword, old.map(|time| time.as_secs_f64()), new.map(|time| time.as_secs_f64()))
 }
 
 fn join<const N: usize>(values: [Option<String>; N], keywords: Vec<&str>) -> Vec<String> {
@@ -101,9 +111,16 @@ pub(super) fn sync_group(old: &SyncGroup, new: &SyncGroup) -> Vec<String> {
 pub(super) fn check(old: &VrrpScript, new: &VrrpScript) -> Vec<String> {
     let keywords = differing!(VrrpScript, old, new, {
         test: if new.probes().is_empty() { "script" } else { "probe" },
-        interval: "interval", timeout: "timeout", reverse: "reverse", rise: "rise", fall: "fall", init_fail: "init_fail"
-    } except { name, weight, unproven });
-    join([value("weight", old.weight.get(), new.weight.get())], keywords)
+        reverse: "reverse", init_fail: "init_fail"
+    } except { name, weight, interval, timeout, rise, fall, unproven });
+    let values = [
+        value("weight", old.weight.get(), new.weight.get()),
+        seconds("interval", old.interval, new.interval),
+        optional_seconds("timeout", old.timeout, new.timeout),
+        value("rise", old.rise, new.rise),
+        value("fall", old.fall, new.fall),
+    ];
+    join(values, keywords)
 }
 
 pub(super) fn takeover(old: &VrrpTakeover, new: &VrrpTakeover) -> Vec<String> {
@@ -130,20 +147,32 @@ pub(super) fn takeover(old: &VrrpTakeover, new: &VrrpTakeover) -> Vec<String> {
 
 pub(super) fn service(old: &VrrpService, new: &VrrpService) -> Vec<String> {
     let keywords = differing!(VrrpService, old, new, {
-        agent: "agent", params: "params", start_timeout: "start_timeout", stop_timeout: "stop_timeout",
-        timeout: "timeout", interval: "interval", on_fail: "on_fail"
-    } except { name });
-    join([], keywords)
+        agent: "agent", params: "params", on_fail: "on_fail"
+    } except { name, start_timeout, stop_timeout, timeout, interval });
+    let values = [
+        seconds("start_timeout", old.start_timeout, new.start_timeout),
+        seconds("stop_timeout", old.stop_timeout, new.stop_timeout),
+        seconds("timeout", old.timeout, new.timeout),
+        seconds("interval", old.interval, new.interval),
+    ];
+    join(values, keywords)
 }
 
 pub(super) fn virtual_server(old: &VirtualServer, new: &VirtualServer) -> Vec<String> {
     let keywords = differing!(VirtualServer, old, new, {
         scheduler_flags: "scheduler flags", one_packet: "ops", forwarding: "lb_kind",
-        persistence: "persistence_timeout", granularity: "persistence_granularity", engine: "persistence_engine",
-        defaults: "check defaults", weight: "weight", ha_suspend: "ha_suspend", omega: "omega", quorum: "quorum",
-        hysteresis: "hysteresis", quorum_up: "quorum_up", quorum_down: "quorum_down", sorry_server: "sorry_server"
-    } except { service, family, protocol, scheduler, real_servers });
-    join([optional("lb_algo", old.scheduler.as_ref(), new.scheduler.as_ref())], keywords)
+        granularity: "persistence_granularity", engine: "persistence_engine",
+        defaults: "check defaults", ha_suspend: "ha_suspend", omega: "omega",
+        quorum_up: "quorum_up", quorum_down: "quorum_down", sorry_server: "sorry_server"
+    } except { service, family, protocol, scheduler, persistence, weight, quorum, hysteresis, real_servers });
+    let values = [
+        optional("lb_algo", old.scheduler.as_ref(), new.scheduler.as_ref()),
+        optional_seconds("persistence_timeout", old.persistence, new.persistence),
+        value("weight", old.weight, new.weight),
+        value("quorum", old.quorum, new.quorum),
+        value("hysteresis", old.hysteresis, new.hysteresis),
+    ];
+    join(values, keywords)
 }
 
 pub(super) fn real_server(old: &RealServer, new: &RealServer) -> Vec<String> {
@@ -169,14 +198,27 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
         router_id: "router_id", dynamic_interfaces: "dynamic_interfaces", script_user: "script_user",
         supplementary_groups: "script_user", script_security: "enable_script_security",
         symlink_paths: "use_symlink_paths", log_unknown_vrids: "log_unknown_vrids", fifos: "notify FIFOs",
-        fifo_states_on_reload: "notify FIFOs", mail: "email settings", child_wait_time: "child_wait_time",
+        fifo_states_on_reload: "notify FIFOs", child_wait_time: "child_wait_time",
         use_pid_dir: "use_pid_dir", process: "process settings", dumps: "dump files", firewall: "nftables",
         netlink: "netlink buffers", reload: "reload_*", balancing: "lvs_* or SSL", control: "control",
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
-        metrics: "metrics", nodes: "nodes", snmp: "SNMP settings", message_bus: "D-Bus settings",
+        metrics: "metrics", nodes: "nodes", message_bus: "D-Bus settings",
         notify_wait: "notify_wait", warn_on_notify_failure: "warn_on_notify_failure"
-    } except { place, startup_delay, has_fast_handover });
-    join([], [global, top_level].concat())
+    } except { place, startup_delay, has_fast_handover, mail, snmp });
+    join([], [global, mail_and_snmp(&old.global, &new.global), top_level].concat())
+}
+
+/// Compares the email and SNMP settings. The `smtp_alert` keywords are stored with the latter, because SNMP reports them.
+fn mail_and_snmp(old: &GlobalDefs, new: &GlobalDefs) -> Vec<&'static str> {
+    let mut keywords = Vec::new();
+    if old.mail != new.mail || old.snmp.mail_alerts != new.snmp.mail_alerts {
+        keywords.push("email settings");
+    }
+    let old_snmp = Snmp { mail_alerts: new.snmp.mail_alerts, ..old.snmp.clone() };
+    if old_snmp != new.snmp {
+        keywords.push("SNMP settings");
+    }
+    keywords
 }
 
 /// Lists the changed settings that a reload accepts but does not apply.
