@@ -21,6 +21,7 @@ mod help;
 mod info;
 mod input_files;
 mod invocation;
+mod keepalived;
 mod lint_policy;
 mod message;
 mod options;

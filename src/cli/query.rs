@@ -11,7 +11,7 @@ use vrrpd_control::text;
 
 use super::denial::Denial;
 use super::stream::Stream;
-use super::{Outcome, Query, progress};
+use super::{Outcome, Query, keepalived, progress};
 use crate::exit::Exit;
 
 /// How long `watch` waits before it reconnects to a daemon that has stopped.
@@ -178,10 +178,16 @@ fn describe(error: &ClientError, socket: &Path) -> String {
 pub(super) fn describe_unreachable(cause: &io::Error, socket: &Path) -> String {
     let socket = socket.display();
     match cause.kind() {
-        ErrorKind::NotFound | ErrorKind::ConnectionRefused => format!(
-            "cannot connect to {socket}: {cause}. vrrpd is not running, or its control socket is disabled (`control off`). If it \
-             was started with -r or -s, pass the same option"
-        ),
+        ErrorKind::NotFound | ErrorKind::ConnectionRefused => {
+            let state = if keepalived::is_running() {
+                "vrrpd is not running; keepalived is running instead, and has no control socket"
+            } else {
+                "vrrpd is not running, or its control socket is disabled (`control off`)"
+            };
+            format!(
+                "{state}. If vrrpd was started with -r or -s, pass the same option. No process listens on {socket}"
+            )
+        }
         ErrorKind::PermissionDenied => {
             let advice =
                 Denial::of_this_process().advice("Run this command as root or as the user of the daemon");

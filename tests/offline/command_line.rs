@@ -80,7 +80,9 @@ fn an_unreachable_daemon_is_status_3() {
         let output = vrrpd(&directory, &format!("{line} -r none.pid")).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &stderr(&output);
         assert_eq!(output.status.code(), Some(3), "{line}");
-        assert!(text.contains("none.pid.d") && text.contains("vrrpd is not running"), "{line}: {text}");
+        assert!(text.contains("none.pid.d") && !text.contains("os error"), "{line}: {text}");
+        let message = text.trim_start_matches("UNKNOWN - ").trim_start_matches("error: ");
+        assert!(message.starts_with("vrrpd is not running"), "{line}: {text}");
     }
 }
 

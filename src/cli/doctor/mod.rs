@@ -3,7 +3,6 @@
 mod allow;
 mod etcd;
 mod json;
-mod keepalived;
 mod migration;
 mod progress;
 mod running;
@@ -33,7 +32,7 @@ use self::progress::Progress;
 use super::message::{MessageFormat, render_problems};
 use super::stream::Stream;
 use super::subcommand::DoctorRequest;
-use super::{Options, Outcome};
+use super::{Options, Outcome, keepalived};
 use crate::exit::Exit;
 
 /// The exit statuses of the Nagios convention.

@@ -84,6 +84,21 @@ fn the_routers_of_a_link_are_listed_without_a_configuration_or_their_password() 
 }
 
 #[test]
+fn status_names_keepalived_only_on_the_host_that_runs_it() {
+    let lab = Lab::new(2);
+    let node = lab.host(1).start(Program::Peer, &Protocol::V3.configuration(1, HIGH, &[]));
+    lab.wait(LIMIT, "node 1 is MASTER", || node.has_address(Protocol::V3.vip()));
+    for (number, expected) in [(1, "; keepalived is running instead"), (2, ", or its control socket")] {
+        let mut status = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+        status.args(["status", "-r"]).arg(node.directory().join("none.pid"));
+        let output = lab.host(number).namespace().inside(|| status.output()).unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(message.contains(&format!("vrrpd is not running{expected}")), "{message}");
+        assert_eq!(output.status.code(), Some(3));
+    }
+}
+
+#[test]
 fn what_cannot_be_checked_has_status_3_and_is_named() {
     let lab = Lab::new(1);
     let text = Protocol::V3.configuration(1, HIGH, &[]);
