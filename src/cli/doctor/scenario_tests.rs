@@ -331,3 +331,16 @@ fn a_stray_vip_suggests_a_different_password_only_while_another_daemon_runs() {
         assert_eq!(output.contains("`authentication`"), !is_daemon_absent, "{output}");
     }
 }
+
+#[test]
+fn without_a_daemon_a_master_with_another_vrid_is_named_as_the_cause() {
+    let output = Node::lb2(WEB).peer_is_master(&WEB.replace("51", "52")).output();
+    insta::assert_snapshot!(output, @r"
+    web (eth0, VRID 51, multicast)
+      cause: Configuration mismatch: 192.0.2.1 advertises our VIP with VRID 52 (ours is 51)
+      action: Use the same `virtual_router_id` on all nodes, and reload.
+    Other routers on eth0: VRID 52 from 192.0.2.1 (VRRPv2, priority 100, 192.0.2.100)
+    0 errors, 0 warnings
+    exit status 0
+    ");
+}

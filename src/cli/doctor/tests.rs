@@ -70,6 +70,17 @@ fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
 }
 
 #[test]
+fn an_instance_is_ok_only_with_a_master() {
+    let mut report = report(&[]);
+    let text = text::render(&report, None, Terminal::default());
+    assert!(text.contains("\n  no MASTER seen: ") && !text.contains("ok:"), "{text}");
+    assert_eq!(status(&report).code(), 0);
+
+    report.instances[0].master = Some(([192, 0, 2, 2].into(), false));
+    assert!(text::render(&report, None, Terminal::default()).contains("\n  ok: 192.0.2.2 is MASTER\n"));
+}
+
+#[test]
 fn the_worst_instance_comes_first_and_a_shared_cause_is_printed_once() {
     let mut all = Report::default();
     for (name, codes) in [("db", &[][..]), ("web", &[Code::NotServed])] {

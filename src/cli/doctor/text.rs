@@ -117,15 +117,23 @@ fn instance_lines<'a>(
     if !instance.is_checked {
         lines.push("  not fully checked; see below".to_owned());
     } else if is_healthy(instance) {
-        let adverts = match instance.master {
-            Some((_, true)) => "this node is MASTER".to_owned(),
-            Some((source, false)) => format!("{source} is MASTER"),
-            None => "no adverts seen".to_owned(),
-        };
-        lines.push(format!("  {}: {adverts}", terminal.paint(&GOOD, "ok")));
+        lines.push(master_line(instance, terminal));
     }
     lines.extend(instance.notes.iter().map(|note| format!("  note: {}", visible(note))));
     lines
+}
+
+/// Names the master of an instance that has no finding. Without a master, the instance is not known to work.
+fn master_line(instance: &InstanceReport, terminal: Terminal) -> String {
+    let ok = terminal.paint(&GOOD, "ok");
+    match instance.master {
+        Some((_, true)) => format!("  {ok}: this node is MASTER"),
+        Some((source, false)) => format!("  {ok}: {source} is MASTER"),
+        None => {
+            let label = terminal.paint(&WARNING, "no MASTER seen");
+            format!("  {label}: the run captured no advert from a MASTER of this instance")
+        }
+    }
 }
 
 fn heading_line(instance: &InstanceReport, terminal: Terminal) -> String {

@@ -224,6 +224,8 @@ impl<'a> Examination<'a> {
         };
         if holds_vip {
             mismatch::explain(target, traffic, observation, &mut report);
+        } else if report.master.is_none() {
+            report.causes.extend(mismatch::find(target, traffic, observation));
         }
         self.diagnose_access(target, evidence, holds_vip, &mut report);
         let candidates = &evidence.loop_candidates;

@@ -31,7 +31,12 @@ pub(super) fn explain(
     }
 }
 
-fn find(target: &Target<'_>, traffic: &Traffic<'_>, observation: &Observation) -> Option<CauseAndRemedy> {
+/// Returns the setting in which a master that advertises the instance's VIPs differs from this node.
+pub(super) fn find(
+    target: &Target<'_>,
+    traffic: &Traffic<'_>,
+    observation: &Observation,
+) -> Option<CauseAndRemedy> {
     for (key, flow) in observation.arrived.iter() {
         let is_second_master = is_on_link(target, key)
             && !traffic.is_reflected(target, key)
