@@ -99,9 +99,9 @@ impl<'a> Services<'a> {
         let is_balanced = vips(target).any(|vip| self.balanced.contains(&vip));
         (!ports.is_empty() && !is_balanced && !target.settings.blocks_packets()).then(|| {
             format!(
-                "a service listens on {} of this node's address, but not of a VIP; if clients use it through the VIP, \
-                 bind it to all addresses",
-                list(&ports)
+                "a service listens on {} of this node's address, but not of a VIP; if clients use it through the VIP, {}",
+                list(&ports),
+                binding_advice(&ports)
             )
         })
     }
@@ -119,6 +119,16 @@ impl<'a> Services<'a> {
 
 fn vips(target: &Target<'_>) -> impl Iterator<Item = IpAddr> {
     target.vips.iter().map(|vip| vip.address)
+}
+
+/// Returns how to make the services on `ports` reachable through a VIP.
+fn binding_advice(ports: &Ports) -> &'static str {
+    if ports.iter().any(|(_, protocol)| *protocol == "udp") {
+        "bind it to the VIP too, with the sysctl `ip_nonlocal_bind`; on all addresses, a UDP service may reply from this \
+         node's address, which clients reject"
+    } else {
+        "bind it to all addresses"
+    }
 }
 
 fn list(ports: &Ports) -> String {

@@ -628,3 +628,13 @@ fn a_vmac_is_moved_only_to_a_zone_that_accepts_adverts() {
         assert_eq!(host.finding().commands, expected, "{setting}");
     }
 }
+
+#[test]
+fn only_a_tcp_service_is_advised_to_listen_on_all_addresses() {
+    for (protocol, advice) in [("tcp", "bind it to all addresses"), ("udp", "bind it to the VIP too")] {
+        let mut host = Host::new().master(ETH0);
+        host.observation.listeners.insert(Listener { address: ip(OWN), port: 53, protocol });
+        let notes = &host.report().instances[0].notes;
+        assert!(notes[0].contains(advice), "{notes:?}");
+    }
+}
