@@ -82,6 +82,23 @@ impl Delivery<'_> {
         }
     }
 
+    /// Returns a note if neither adverts nor test packets show whether the firewall accepts the peers.
+    pub(super) fn translation_note(&self) -> Option<String> {
+        let tests = &self.observation.tests.get(&self.target.endpoint)?.peers;
+        let has_result = |result| tests.iter().any(|test| test.result == result);
+        if !self.traffic.peers.is_empty()
+            || !has_result(TestResult::Translated)
+            || has_result(TestResult::Delivered)
+        {
+            return None;
+        }
+        Some(
+            "a test packet was dropped after source NAT had replaced the peer's address, which proves nothing; check \
+             that the firewall accepts the peer's adverts, or run `vrrpd doctor` while this node is BACKUP"
+                .to_owned(),
+        )
+    }
+
     fn dropped(&self, (key, flow): FlowRef<'_>) -> Option<Finding> {
         let (source, arrived) = (key.source, flow.count);
         let dropped = arrived.saturating_sub(self.delivered(key));

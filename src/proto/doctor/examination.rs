@@ -213,6 +213,7 @@ impl<'a> Examination<'a> {
         let is_silent = is_captured && holds_vip && !target.is_multicast() && traffic.master().is_none();
         let mut notes = Vec::from_iter(is_silent.then(|| SILENT_HOLDER.to_owned()));
         notes.extend(target.missing_upper().map(untested_upper));
+        notes.extend(delivery.translation_note());
         notes.extend(addresses.networkd_notes());
         let is_checked = is_captured && failed.is_empty() && skipped.len() == skipped_before && !is_silent;
         let mut report = InstanceReport {

@@ -95,6 +95,8 @@ pub enum TestResult {
     Dropped,
     /// Sending it returned EPERM.
     SendBlocked,
+    /// Source NAT rewrote the packet or made the kernel discard it, so its loss proves nothing about adverts.
+    Translated,
 }
 
 /// The test packet with the source address of a unicast peer.

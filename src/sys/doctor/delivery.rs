@@ -40,13 +40,13 @@ impl Delivery {
         self.sockets.iter().map(|(_, socket)| socket)
     }
 
-    /// Reads a batch from each socket, and passes each VRRP message to `on_message`. Returns whether more may be queued.
-    pub(super) fn read(&mut self, at: Duration, mut on_message: impl FnMut(&[u8])) -> bool {
+    /// Reads a batch from each socket, and passes each VRRP packet to `on_message`. Returns whether more may be queued.
+    pub(super) fn read(&mut self, at: Duration, mut on_message: impl FnMut(&Datagram<'_>)) -> bool {
         let mut has_more = false;
         for (family, socket) in &self.sockets {
             has_more |= socket.read_packets(|message, bytes| {
                 let Some(datagram) = datagram(*family, message, bytes) else { return };
-                on_message(datagram.payload);
+                on_message(&datagram);
                 if let Some(interface) = IfIndex::new(message.interface) {
                     self.delivered.record(at, interface, &datagram);
                 }
@@ -56,7 +56,11 @@ impl Delivery {
     }
 
     /// Reads the remaining packets. Returns the delivered adverts, and whether a socket has lost packets.
-    pub(super) fn finish(mut self, at: Duration, mut on_message: impl FnMut(&[u8])) -> (AdvertLog, bool) {
+    pub(super) fn finish(
+        mut self,
+        at: Duration,
+        mut on_message: impl FnMut(&Datagram<'_>),
+    ) -> (AdvertLog, bool) {
         let mut has_lost = self.sockets().any(Receiver::has_overflowed);
         if self.sockets().all(Receiver::stop) {
             while self.read(at, &mut on_message) {}

@@ -79,12 +79,12 @@ impl<'a> Run<'a> {
         }
         if let Some((delivery, mut tests)) = self.delivery {
             let (delivered, has_lost) =
-                delivery.finish(self.started.elapsed(), |message| tests.record(message));
+                delivery.finish(self.started.elapsed(), |datagram| tests.record(datagram));
             if has_lost {
                 tests.forget_dropped(self.skips);
             }
             observation.delivered = delivered;
-            observation.tests = tests.results();
+            observation.tests = tests.into_results();
         }
         observation.vips = self.probes.finish(self.skips);
         observation
@@ -116,7 +116,7 @@ impl<'a> Run<'a> {
                 capture.read(now);
             }
             if let Some((delivery, tests)) = &mut self.delivery {
-                delivery.read(now, |message| tests.record(message));
+                delivery.read(now, |datagram| tests.record(datagram));
             }
             self.probes.read();
             progress(now);
