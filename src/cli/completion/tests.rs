@@ -39,7 +39,7 @@ fn candidates_depend_on_the_subcommand_and_the_position() {
         ("server fwmark:3 ", "10.0.0.5:80"),
         ("explain split_b", "split_brain"),
         ("explain stray", "stray-address"),
-        ("doctor --allow re", "reverse-path"),
+        ("doctor --allow rev", "reverse-path"),
         ("check --deny warn", "warnings"),
         ("check --allow=weight-too-s", "--allow=weight-too-small"),
         ("check --message-format sa", "sarif"),

@@ -21,7 +21,9 @@ use vrrpd_config::{Level, Request, read};
 use vrrpd_control::client;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible_path;
-use vrrpd_proto::doctor::{Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped};
+use vrrpd_proto::doctor::{
+    BalancerObservation, Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped,
+};
 use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
@@ -140,7 +142,12 @@ fn examine(
     let (migration, migration_notes) = differences.into_warnings_and_notes(is_keepalived_running);
     let before = interfaces().map_err(Error::Interfaces)?;
     let mut examination = Examination::new(model, &before, request.interface.as_ref());
-    let plan = examination.plan();
+    let mut plan = examination.plan();
+    let ipvs_namespace = place.net_namespace_ipvs.as_deref().filter(|_| !model.virtual_servers.is_empty());
+    let mut ipvs_plan = Plan::default();
+    if ipvs_namespace.is_some() {
+        ipvs_plan.balancer = std::mem::take(&mut plan.balancer);
+    }
     let duration = request.duration.unwrap_or_else(|| examination.default_duration());
     let duration = if plan.endpoints.is_empty() { Duration::ZERO } else { duration };
     let mut progress = Progress::new(duration, !request.json && Stream::Stderr.is_terminal());
@@ -158,9 +165,9 @@ fn examine(
 
     let shell = Shell { namespace: place.net_namespace.as_deref(), has_program };
     let mut ipvs_shell = shell;
-    if let Some(name) = place.net_namespace_ipvs.as_deref().filter(|_| !model.virtual_servers.is_empty()) {
+    if let Some(name) = ipvs_namespace {
         ipvs_shell.namespace = Some(name).filter(|name| !name.is_empty());
-        observe_forwarding(ipvs_shell.namespace, &mut observation);
+        observe_ipvs_namespace(ipvs_shell.namespace, &ipvs_plan, &mut observation);
     }
     Ok(Report {
         migration,
@@ -171,13 +178,17 @@ fn examine(
     })
 }
 
-/// Replaces the forwarding settings in `observation` with those of the namespace of IPVS; `None` is the default one.
-fn observe_forwarding(namespace: Option<&str>, observation: &mut Observation) {
+/// Replaces what `observation` has about load balancing with that of the namespace of IPVS; `None` is the default one.
+fn observe_ipvs_namespace(namespace: Option<&str>, plan: &Plan, observation: &mut Observation) {
     observation.forwarding.clear();
+    observation.balancer = BalancerObservation::default();
     match namespace.map_or_else(enter_first_network_namespace, enter_network_namespace) {
         Ok(()) => {
-            let there = observe(&Plan::default(), &Interfaces::default(), Duration::ZERO, &mut |_| {});
+            let there = observe(plan, &Interfaces::default(), Duration::ZERO, &mut |_| {});
             observation.forwarding = there.forwarding;
+            observation.balancer = there.balancer;
+            let is_about_ipvs = |skipped: &Skipped| matches!(skipped.check, Check::Counters | Check::Routes);
+            observation.skipped.extend(there.skipped.into_iter().filter(is_about_ipvs));
         }
         Err(error) => {
             let reason = format!("cannot enter the network namespace of IPVS: {error}");

@@ -2,8 +2,12 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr, WirePriority};
-use vrrpd_proto::doctor::{AdvertLog, Chain, Code, Hook, ProbeRound, TableFamily};
+use vrrpd_proto::balancer::{DestinationId, Selector, ServiceDestination, ServiceId};
+use vrrpd_proto::doctor::{
+    AdvertLog, Chain, Code, Counters, Hook, ProbeRound, RealServerCounters, TableFamily,
+};
 use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use vrrpd_proto::track::{Link, LinkAddress};
 
@@ -343,4 +347,105 @@ fn without_a_daemon_a_master_with_another_vrid_is_named_as_the_cause() {
     0 errors, 0 warnings
     exit status 0
     ");
+}
+
+/// Returns a configuration with one virtual server, whose two real servers have health checks.
+fn balanced(service: &str, lines: &str) -> String {
+    let reals =
+        [11, 12].map(|host| format!("real_server 10.1.0.{host} 80 {{\nTCP_CHECK {{\n}}\n}}\n")).concat();
+    format!("{WEB}virtual_server {service} {{\nlb_algo rr\n{lines}\n{reals}}}\n")
+}
+
+fn server_codes(node: Node) -> Vec<Code> {
+    node.report().servers.iter().map(|server| server.finding.code).collect()
+}
+
+/// Returns a master on which IPVS has these counters for the real server 10.1.0.11, each as connections and replies.
+fn counting(configuration: &str, selector: Selector, at_start: [u64; 2], at_end: [u64; 2]) -> Node {
+    let counters = |[connections, replies]: [u64; 2]| Counters { connections, replies };
+    let entry = ServiceDestination {
+        service: ServiceId { family: Family::V4, selector },
+        destination: DestinationId { address: [10, 1, 0, 11].into(), port: 80 },
+    };
+    let mut node = Node::lb1(configuration).master();
+    node.observation.forwarding.insert(Family::V4, true);
+    let counted = RealServerCounters { at_start: counters(at_start), at_end: counters(at_end) };
+    node.observation.balancer.counters.insert(entry, counted);
+    node
+}
+
+#[test]
+fn a_nat_real_server_is_reported_only_if_replies_are_due_and_missing() {
+    for (case, kind, protocol, at_start, at_end, is_reported) in [
+        ("never replied", "NAT", Protocol::Tcp, [9, 0], [9, 0], true),
+        ("stopped replying", "NAT", Protocol::Tcp, [9, 40], [14, 40], true),
+        ("SCTP", "NAT", Protocol::Sctp, [9, 0], [9, 0], true),
+        ("replies", "NAT", Protocol::Tcp, [9, 40], [14, 60], false),
+        ("idle", "NAT", Protocol::Tcp, [9, 40], [9, 40], false),
+        ("first connection", "NAT", Protocol::Tcp, [0, 0], [1, 0], false),
+        ("syslog", "NAT", Protocol::Udp, [9, 0], [14, 0], false),
+        ("direct routing", "DR", Protocol::Tcp, [9, 0], [14, 0], false),
+    ] {
+        let configuration =
+            balanced("192.0.2.100 80", &format!("lb_kind {kind}\nprotocol {}", protocol.name()));
+        let node = counting(
+            &configuration,
+            Selector::Address { protocol, address: VIP, port: 80 },
+            at_start,
+            at_end,
+        );
+        assert_eq!(server_codes(node) == [Code::NoReplies], is_reported, "{case}");
+    }
+}
+
+#[test]
+fn a_firewall_mark_needs_replies_only_if_it_carries_tcp() {
+    let mut node = counting(&balanced("fwmark 7", "lb_kind NAT"), Selector::Fwmark(7), [9, 0], [9, 0]);
+    node.observation.balancer.connections.half_open.insert([10, 1, 0, 11].into());
+    assert_eq!(server_codes(node), [Code::NoReplies]);
+    let node = counting(&balanced("fwmark 7", "lb_kind NAT"), Selector::Fwmark(7), [9, 0], [9, 0]);
+    assert_eq!(server_codes(node), []);
+}
+
+#[test]
+fn a_direct_routing_real_server_may_be_on_a_link_of_the_master_alone() {
+    let plain = balanced("192.0.2.100 80", "lb_kind DR\nprotocol TCP");
+    for (configuration, count) in [
+        (plain.clone(), 2),
+        (plain.replace("100/24\n", "100/24\n10.1.0.100/24\n"), 0),
+        (plain.replace("advert_int 1", "virtual_routes {\n10.1.0.0/24 dev eth0\n}"), 0),
+        (plain.replace("advert_int 1", "virtual_routes {\n10.1.0.0/24 via 192.0.2.9 dev eth0\n}"), 2),
+    ] {
+        let node = Node::lb2(&configuration);
+        let plan = Examination::new(&node.model, &node.interfaces, None).plan();
+        assert_eq!(plan.balancer.direct_servers.len(), count, "{configuration}");
+    }
+}
+
+#[test]
+fn udp_flows_are_reported_only_if_the_sysctl_would_move_them() {
+    let udp = |lines: &str| balanced("192.0.2.100 80", &format!("lb_kind DR\n{lines}"));
+    for (configuration, sysctl, is_reported) in [
+        (udp("protocol UDP"), Some(false), true),
+        (udp(""), Some(false), true),
+        (udp("protocol UDP"), Some(true), false),
+        (udp("protocol UDP"), None, false),
+        (udp("protocol TCP"), Some(false), false),
+        (udp("protocol UDP\nops"), Some(false), false),
+        (udp("protocol UDP\ninhibit_on_failure"), Some(false), false),
+        (udp("protocol UDP").replace("TCP_CHECK {\n}\n", ""), Some(false), false),
+        (balanced("fwmark 7", "lb_kind DR"), Some(false), false),
+    ] {
+        let mut node = Node::lb1(&configuration).master();
+        node.observation.balancer.expire_nodest_conn = sysctl;
+        assert_eq!(server_codes(node) == [Code::UdpFlowsStuck], is_reported, "{sysctl:?} {configuration}");
+    }
+}
+
+#[test]
+fn a_firewall_mark_has_udp_flows_if_the_connection_table_shows_one() {
+    let mut node = Node::lb1(&balanced("fwmark 7", "lb_kind DR")).master();
+    node.observation.balancer.expire_nodest_conn = Some(false);
+    node.observation.balancer.connections.with_udp.insert([10, 1, 0, 11].into());
+    assert_eq!(server_codes(node), [Code::UdpFlowsStuck]);
 }

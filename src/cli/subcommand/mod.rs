@@ -51,7 +51,8 @@ pub(super) enum Subcommand {
     /// daemon, and also works next to keepalived. It changes no rule, sysctl or address, and sends no advert. Run it on every node.
     ///
     /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
-    /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served and sysctl-unset.
+    /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,
+    /// interface-is-port, subnet-route-displaced, no-replies, real-server-off-link and udp-flows-stuck.
     /// `vrrpd explain CODE` describes one.
     ///
     /// The exit status is 0 if nothing was found, 1 for warnings, 2 for errors, and 3 if a check was skipped or for a usage error.

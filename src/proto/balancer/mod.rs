@@ -7,6 +7,7 @@
 mod action;
 mod check;
 mod check_plan;
+mod destinations;
 mod dispatch;
 mod event;
 mod factory;
@@ -33,6 +34,8 @@ mod table;
 pub use action::Action;
 pub use check::status::{CheckSnapshot, CheckStatus, LastResult};
 pub use check_plan::Timing;
+pub use destinations::ServiceDestination;
+pub(crate) use destinations::nat_destinations;
 pub use dispatch::Balancer;
 pub use event::Event;
 pub use failure::{CheckFailure, ScriptEnd, SmtpFault};

@@ -37,11 +37,16 @@ pub enum Code {
     NotServed,
     SysctlUnset,
     DirectorLoop,
+    InterfaceIsPort,
+    SubnetRouteDisplaced,
+    NoReplies,
+    RealServerOffLink,
+    UdpFlowsStuck,
     Migration(Difference),
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 13] = [
+    const OF_NETWORK: [Self; 18] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -55,6 +60,11 @@ impl Code {
         Self::NotServed,
         Self::SysctlUnset,
         Self::DirectorLoop,
+        Self::InterfaceIsPort,
+        Self::SubnetRouteDisplaced,
+        Self::NoReplies,
+        Self::RealServerOffLink,
+        Self::UdpFlowsStuck,
     ];
 
     pub fn all() -> impl Iterator<Item = Self> + Clone {
@@ -73,9 +83,12 @@ impl Code {
     pub fn severity(self) -> Severity {
         match self {
             Self::Migration(Difference::ForeignSource) => Severity::Error,
-            Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::DirectorLoop | Self::Migration(_) => {
-                Severity::Warning
-            }
+            Self::AdvertsWouldBeDropped
+            | Self::VmacFiltered
+            | Self::DirectorLoop
+            | Self::SubnetRouteDisplaced
+            | Self::UdpFlowsStuck
+            | Self::Migration(_) => Severity::Warning,
             _ => Severity::Error,
         }
     }
@@ -196,6 +209,50 @@ impl Code {
                 remedy: "On both nodes, add `lvs_sync_daemon INTERFACE inst INSTANCE` to `global_defs`, reload, and set the \
                          sysctl `net.ipv4.vs.backup_only=1`. The sysctl has no effect without the sync daemon. If the \
                          backup has no virtual server, use `--allow director-loop`.",
+            },
+            Self::InterfaceIsPort => Definition {
+                name: "interface-is-port",
+                title: "the instance's interface is a port of a bridge or bond",
+                explanation: "The kernel passes all packets of a port to its bridge, bond or team. The instance therefore \
+                              receives no adverts, and becomes a second master or stays in FAULT.",
+                remedy: "Set `interface`, and any `dev` that names the port, to the bridge or bond, or to the VLAN on it that \
+                         has this node's address. Then reload.",
+            },
+            Self::SubnetRouteDisplaced => Definition {
+                name: "subnet-route-displaced",
+                title: "the route to this host's subnet has a VIP as its source",
+                explanation: "The kernel adds a route for the prefix of a VIP. That route wins if the host's own has a higher \
+                              metric, as with NetworkManager or DHCP, or a shorter prefix. Connections from the master then \
+                              use the VIP, and break at a failover. With `use_vmac`, the master also stops answering ARP \
+                              requests for its own address.",
+                remedy: "On all nodes, write each VIP in that subnet with the prefix /32, or /128 for IPv6, and reload.",
+            },
+            Self::NoReplies => Definition {
+                name: "no-replies",
+                title: "the replies of a NAT real server do not return through this host",
+                explanation: "IPVS has counted at least three connections to the real server and no packet from it, either \
+                              during the run or since the server was added. Clients reject a reply that bypasses the load \
+                              balancer, because it does not come from the VIP. Health checks still pass.",
+                remedy: "Route the real server's replies through the master, usually with a default route via a VIP in the real \
+                         server's subnet. Clients in that subnet need `lb_kind DR`. If the route is right, \
+                         check that the real server is up and that no firewall drops the forwarded packets.",
+            },
+            Self::RealServerOffLink => Definition {
+                name: "real-server-off-link",
+                title: "a direct-routing real server is behind a router",
+                explanation: "With `lb_kind DR`, forwarded packets are still addressed to the VIP, so a router does not pass \
+                              them on to the real server. Health checks still pass, because they use the server's address.",
+                remedy: "Give the load balancers an address in the real server's subnet, or use `lb_kind TUN` or `lb_kind NAT`. \
+                         If the next hop is the real server itself, use `--allow real-server-off-link`.",
+            },
+            Self::UdpFlowsStuck => Definition {
+                name: "udp-flows-stuck",
+                title: "UDP flows would stay on a failed real server",
+                explanation: "After a health check has removed a real server, IPVS drops the datagrams of its flows until they \
+                              expire, which takes five minutes by default. A sender with a fixed source port, as for syslog \
+                              or RADIUS, is cut off meanwhile, although other real servers are up.",
+                remedy: "Set `net.ipv4.vs.expire_nodest_conn` to 1 on every node; it applies to IPv6 too. Add the setting to \
+                         /etc/sysctl.d/, and the module `ip_vs` to /etc/modules-load.d/.",
             },
             Self::NotServed => Definition {
                 name: "not-served",

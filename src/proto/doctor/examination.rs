@@ -12,15 +12,16 @@ use super::code::Code;
 use super::delivery::Delivery;
 use super::directors::{Directors, LoopCandidates};
 use super::observation::{Check, Observation, Skipped};
-use super::plan::{Destination, Endpoint, Plan};
+use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
 use super::report::{InstanceReport, Report, Unchecked};
 use super::routers::Members;
 use super::services::Services;
 use super::shell::Shell;
+use super::subnet_routes::SubnetRoutes;
 use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
-use super::{forwarding, mismatch};
+use super::{direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, virtual_servers};
 use crate::health;
 use crate::packet::format_addresses;
 use crate::track::Interfaces;
@@ -75,12 +76,28 @@ impl<'a> Examination<'a> {
                 source: None,
                 destination: Destination::Group(group),
             };
-            return Plan { endpoints: GROUPS.map(endpoint).into(), vips: Vec::new(), listens_only: true };
+            return Plan { endpoints: GROUPS.map(endpoint).into(), listens_only: true, ..Plan::default() };
         }
         let targets = self.targets.iter().flatten();
         let endpoints: BTreeSet<_> = targets.clone().map(|target| target.endpoint.clone()).collect();
-        let vips: BTreeSet<_> = targets.flat_map(|target| target.vips.iter().copied()).collect();
-        Plan { endpoints: Vec::from_iter(endpoints), vips: Vec::from_iter(vips), listens_only: false }
+        let vips: BTreeSet<_> = targets.clone().flat_map(|target| target.vips.iter().copied()).collect();
+        let subnets = Subnets::new(self.model, self.interfaces);
+        let mut routes = BTreeSet::new();
+        for target in targets {
+            routes.extend(SubnetRoutes { target, subnets: &subnets, interfaces: self.interfaces }.queries());
+        }
+
+        Plan {
+            endpoints: Vec::from_iter(endpoints),
+            vips: Vec::from_iter(vips),
+            routes: Vec::from_iter(routes),
+            balancer: BalancerPlan {
+                reads_counters: self.model.virtual_servers.iter().any(nat_replies::needs_counters),
+                reads_connections: self.model.virtual_servers.iter().any(virtual_servers::may_have_mark),
+                direct_servers: direct_routing::servers_to_look_up(self.model),
+            },
+            listens_only: false,
+        }
     }
 
     /// Returns how long to listen unless the operator chooses: three of the longest advert intervals, within limits.
@@ -152,6 +169,9 @@ impl<'a> Examination<'a> {
         }
 
         self.diagnose_forwarding(observation, forwarding_shell, &mut report);
+        report.servers.extend(nat_replies::findings(self.model, &observation.balancer));
+        report.servers.extend(direct_routing::findings(self.model, &observation.balancer));
+        report.servers.extend(udp_flows::finding(self.model, &observation.balancer, forwarding_shell));
         (report.routers, report.omitted_routers) = evidence.members.others(observation, self.interfaces);
         report
     }
@@ -164,6 +184,16 @@ impl<'a> Examination<'a> {
         skipped: &mut Vec<Unchecked>,
     ) -> InstanceReport {
         let (&Evidence { observation, shell, .. }, interfaces) = (evidence, self.interfaces);
+        // Every other test would fail on a port too, and blame the firewall or another host.
+        if let Some(finding) = ports::finding(target, observation, interfaces) {
+            skipped.push(unchecked(format!("instance {}", target.settings.name), "its interface is a port"));
+            return InstanceReport {
+                master: traffic.master(),
+                findings: vec![finding],
+                ..empty_report(target.settings)
+            };
+        }
+
         let (name, skipped_before) = (&target.settings.name, skipped.len());
         let failed: Vec<Check> =
             observation.skipped.iter().filter(|one| concerns(one, target)).map(|one| one.check).collect();
@@ -249,6 +279,12 @@ impl<'a> Examination<'a> {
             report.findings.extend(firewalld.findings(target, self.interfaces, *shell));
             report.notes.extend(firewalld.note(target));
         }
+        // The route of a stray VIP disappears with that address.
+        if !report.has_finding(Code::StrayAddress) {
+            report
+                .findings
+                .extend(SubnetRoutes { target, subnets, interfaces: self.interfaces }.findings(observation));
+        }
         // On a backup, the service may bind to the VIP after a failover.
         report.notes.extend(services.unreachable_note(target, subnets).filter(|_| holds_vip));
         report.notes.extend(subnets.note(target));
@@ -297,6 +333,8 @@ fn subject_of(check: Check) -> Option<&'static str> {
         Check::TestPacket => Some("whether the firewall passes adverts"),
         Check::AddressProbe => Some("whether other hosts answer for the VIPs"),
         Check::ReversePath => Some("rp_filter"),
+        Check::Routes => Some("the routes to neighbors and real servers"),
+        Check::Counters => Some("whether the real servers reply"),
         Check::Firewall | Check::Forwarding => None,
     }
 }
@@ -307,7 +345,8 @@ fn concerns(skipped: &Skipped, target: &Target<'_>) -> bool {
         Check::AddressProbe => target.vips.iter().any(|vip| vip.interface == index),
         _ => interface.is_none_or(|own| own == index) || upper == Some(index),
     };
-    subject_of(skipped.check).is_some() && skipped.interface.is_none_or(is_used)
+    let is_about_instances = subject_of(skipped.check).is_some() && skipped.check != Check::Counters;
+    is_about_instances && skipped.interface.is_none_or(is_used)
 }
 
 fn untested_upper(own: &OwnInterface) -> String {

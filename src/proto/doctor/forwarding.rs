@@ -1,13 +1,14 @@
 //! Finds NAT virtual servers on a host that does not forward packets.
 
-use std::net::SocketAddr;
+use std::net::IpAddr;
 
-use vrrpd_model::config::virtual_server::{Forwarding, Service, VirtualServer};
+use vrrpd_model::config::virtual_server::{Forwarding, VirtualServer};
 use vrrpd_model::units::Family;
 
 use super::code::Code;
 use super::report::{Finding, ServerFinding};
 use super::shell::{SAVE_SYSCTL, Shell};
+use super::virtual_servers::{backends, name_of};
 use crate::track::Interfaces;
 
 /// Returns the virtual servers whose replies this host must forward in `family`.
@@ -16,27 +17,18 @@ pub(super) fn nat_servers<'a>(
     family: Family,
     interfaces: &Interfaces,
 ) -> Vec<&'a VirtualServer> {
-    let needs_forwarding = |server: &&VirtualServer| {
-        let sorry = server.sorry_server.iter().map(|sorry| (sorry.address, sorry.forwarding));
-        let mut backends =
-            server.real_servers.iter().map(|real| (real.address, real.forwarding)).chain(sorry);
-        backends.any(|(address, method)| {
-            let is_local = address.is_loopback() || interfaces.holding(address).is_some();
-            method.or(server.forwarding).unwrap_or(Forwarding::Nat) == Forwarding::Nat
-                && Family::of(address) == family
-                && !is_local
-        })
+    let is_forwarded = |address: IpAddr| {
+        Family::of(address) == family && !address.is_loopback() && interfaces.holding(address).is_none()
     };
+    let needs_forwarding =
+        |server: &&VirtualServer| backends(server, Forwarding::Nat).into_iter().any(is_forwarded);
     servers.iter().filter(needs_forwarding).collect()
 }
 
 /// Returns the finding for `servers`, which need forwarding in `family` while it is off.
 pub(super) fn finding(servers: &[&VirtualServer], family: Family, shell: Shell<'_>) -> Option<ServerFinding> {
     let (first, others) = servers.split_first()?;
-    let name = match &first.service {
-        Service::Address { address, port } => SocketAddr::new(*address, *port).to_string(),
-        Service::Fwmark(_) | Service::Group(_) => first.service.block_name(),
-    };
+    let name = name_of(first);
     let users = match others.len() {
         0 => format!("virtual server {name} uses"),
         more => format!("virtual server {name} and {more} more use"),

@@ -10,24 +10,30 @@ mod daemon;
 mod definition;
 mod delivery;
 mod difference;
+mod direct_routing;
 mod directors;
 mod examination;
 mod firewall;
 mod firewalld;
 mod forwarding;
 mod mismatch;
+mod nat_replies;
 mod observation;
 mod plan;
+mod ports;
 pub mod relations;
 mod report;
 mod routers;
 mod services;
 mod shell;
+mod subnet_routes;
 mod subnets;
 mod target;
 #[cfg(test)]
 mod tests;
 mod traffic;
+mod udp_flows;
+mod virtual_servers;
 
 pub use adverts::{AdvertLog, Flow, FlowKey};
 pub use code::{Code, Severity};
@@ -36,10 +42,11 @@ pub use difference::Difference;
 pub use examination::Examination;
 pub use firewalld::{Firewalld, Zones};
 pub use observation::{
-    Chain, Check, EndpointTests, Firewall, Hook, LegacyChain, Listener, Observation, PeerTest, ProbeRound,
-    ReversePath, Skipped, TableFamily, TestResult,
+    BalancerObservation, Chain, Check, ConnectionSummary, Counters, EndpointTests, Firewall, Hook,
+    LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,
+    ReversePath, SelectedRoute, Skipped, TableFamily, TestResult,
 };
-pub use plan::{Destination, Endpoint, Plan, VipProbe};
+pub use plan::{BalancerPlan, Destination, Endpoint, Plan, RouteQuery, VipProbe};
 pub use report::{
     Availability, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, ServerFinding,
     Unchecked,

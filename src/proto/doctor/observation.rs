@@ -1,6 +1,6 @@
 //! Everything that one run of `vrrpd doctor` observed, without interpretation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use vrrpd_model::units::{Family, IfIndex, MacAddr};
 use super::adverts::AdvertLog;
 use super::daemon::DaemonView;
 use super::firewalld::Firewalld;
-use super::plan::{Endpoint, VipProbe};
+use super::plan::{Endpoint, RouteQuery, VipProbe};
+use crate::balancer::ServiceDestination;
 
 /// The name of the nftables table that firewalld manages.
 pub(super) const FIREWALLD_TABLE: &str = "firewalld";
@@ -36,11 +37,16 @@ pub struct Observation {
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,
     /// The IPv4 senders of captured adverts, and unicast peers, that fail the reverse-path check.
     pub reverse_paths: Vec<ReversePath>,
+    /// The results of [`super::Plan::routes`]. A destination without a unicast route is absent.
+    pub routes: BTreeMap<RouteQuery, SelectedRoute>,
+    /// The interfaces that pass their packets to a bridge, bond or similar interface instead of the IP layer.
+    pub ports: BTreeMap<IfIndex, Port>,
     pub firewall: Firewall,
     /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
     pub forwarding: BTreeMap<Family, bool>,
     /// `net.ipv4.vs.backup_only`; `None` if IPVS is not loaded.
     pub ipvs_backup_only: Option<bool>,
+    pub balancer: BalancerObservation,
     /// The `.network` file of each interface that systemd-networkd manages without `KeepConfiguration=`.
     pub networkd_files: BTreeMap<IfIndex, String>,
     /// The TCP and UDP sockets that wait for clients.
@@ -63,6 +69,70 @@ impl Observation {
     pub(super) fn can_send(&self, instance: &str) -> Option<bool> {
         self.daemon.get(instance)?.can_send
     }
+}
+
+/// The route that the kernel selects for a destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SelectedRoute {
+    pub interface: IfIndex,
+    /// The source address of connections that do not bind to one.
+    pub source: Option<IpAddr>,
+    pub gateway: Option<IpAddr>,
+    /// Whether the kernel added the route for the prefix of an address (`proto kernel`).
+    pub is_from_kernel: bool,
+}
+
+/// The membership of an interface in a bridge, bond or similar interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Port {
+    /// The interface that `ip link` shows as `master`.
+    pub controller: IfIndex,
+    pub kind: PortKind,
+}
+
+/// The type of a [`Port::controller`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PortKind {
+    Bridge,
+    Bond,
+    OpenVswitch,
+    Other,
+}
+
+/// The result of carrying out a [`super::BalancerPlan`].
+#[derive(Clone, Debug, Default)]
+pub struct BalancerObservation {
+    /// The counters of the real servers in the IPVS table whose weight is not 0.
+    pub counters: HashMap<ServiceDestination, RealServerCounters>,
+    pub connections: ConnectionSummary,
+    /// The next hop of each direct-routing real server that is behind a router.
+    pub gateways: BTreeMap<IpAddr, IpAddr>,
+    /// `net.ipv4.vs.expire_nodest_conn`; `None` if IPVS is not loaded.
+    pub expire_nodest_conn: Option<bool>,
+}
+
+/// What the connection table of IPVS shows about the protocols that a firewall mark selects.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConnectionSummary {
+    /// The real servers that have a TCP connection in its handshake.
+    pub half_open: BTreeSet<IpAddr>,
+    /// The real servers that have a UDP flow.
+    pub with_udp: BTreeSet<IpAddr>,
+}
+
+/// The counters of one real server before and after the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RealServerCounters {
+    pub at_start: Counters,
+    pub at_end: Counters,
+}
+
+/// What IPVS has counted for a real server since it was added.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counters {
+    pub connections: u64,
+    /// The packets from the real server to the clients.
+    pub replies: u64,
 }
 
 /// A listening TCP socket or an unconnected UDP socket.
@@ -218,4 +288,8 @@ pub enum Check {
     /// Listing the firewall's chains, which only hints need.
     Firewall,
     Forwarding,
+    /// Looking up the routes to this host's subnets and to real servers.
+    Routes,
+    /// Reading the counters of IPVS.
+    Counters,
 }

@@ -11,9 +11,30 @@ pub struct Plan {
     pub endpoints: Vec<Endpoint>,
     /// The VIPs to probe, without duplicates.
     pub vips: Vec<VipProbe>,
+    /// The routes to look up, without duplicates.
+    pub routes: Vec<RouteQuery>,
+    pub balancer: BalancerPlan,
     /// Whether only to capture adverts and join their groups, as for `--interface` without a configuration. No test
     /// packet is sent, and nothing else is checked.
     pub listens_only: bool,
+}
+
+/// What to observe in the network namespace of IPVS.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BalancerPlan {
+    /// Whether to read the counters of the real servers.
+    pub reads_counters: bool,
+    /// Whether to read the connection table, because a virtual server may have a firewall mark.
+    pub reads_connections: bool,
+    /// The direct-routing real servers whose routes to look up.
+    pub direct_servers: Vec<IpAddr>,
+}
+
+/// A route lookup for a packet that this host sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RouteQuery {
+    pub destination: IpAddr,
+    pub vrf: Option<IfIndex>,
 }
 
 /// One way in which adverts reach this host.

@@ -14,6 +14,13 @@ use crate::track::Interfaces;
 /// The addresses of each interface and family, without VIPs and link-local addresses.
 pub(super) struct Subnets(BTreeMap<(IfIndex, Family), Vec<Prefix>>);
 
+/// One of the host's own addresses, with its prefix length.
+#[derive(Clone, Copy)]
+pub(super) struct OwnAddress {
+    pub(super) interface: IfIndex,
+    pub(super) prefix: Prefix,
+}
+
 impl Subnets {
     pub(super) fn new(model: &Model, interfaces: &Interfaces) -> Self {
         let vips = model.instances.iter().flat_map(|instance| instance.all_addresses());
@@ -32,6 +39,13 @@ impl Subnets {
         Self(subnets)
     }
 
+    /// Iterates over the addresses of all interfaces.
+    pub(super) fn all(&self) -> impl Iterator<Item = OwnAddress> {
+        self.0.iter().flat_map(|(&(interface, _), prefixes)| {
+            prefixes.iter().map(move |&prefix| OwnAddress { interface, prefix })
+        })
+    }
+
     /// Iterates over this node's addresses on the interfaces of an instance's VIPs.
     pub(super) fn own_addresses(&self, target: &Target<'_>) -> impl Iterator<Item = IpAddr> {
         target.vips.iter().flat_map(|vip| self.beside(vip)).map(|own| own.address())
@@ -40,11 +54,10 @@ impl Subnets {
     /// Returns a note about the VIPs outside the subnets of their interface. That is right for a routed VIP.
     pub(super) fn note(&self, target: &Target<'_>) -> Option<String> {
         let is_outside = |vip: &&VipProbe| {
-            let covers = |own: &Prefix| {
-                Prefix::new(vip.address, own.length()).map(Prefix::subnet) == Some(own.subnet())
-            };
             let own = self.beside(vip);
-            !own.is_empty() && !is_link_local(vip.address) && !own.iter().any(covers)
+            !own.is_empty()
+                && !is_link_local(vip.address)
+                && !own.iter().any(|own| contains(*own, vip.address))
         };
         let outside: Vec<IpAddr> = target.vips.iter().filter(is_outside).map(|vip| vip.address).collect();
         (!outside.is_empty()).then(|| {
@@ -58,4 +71,9 @@ impl Subnets {
     fn beside(&self, vip: &VipProbe) -> &[Prefix] {
         self.0.get(&(vip.interface, Family::of(vip.address))).map_or(&[], Vec::as_slice)
     }
+}
+
+/// Whether `address` is in the subnet of `prefix`.
+pub(super) fn contains(prefix: Prefix, address: IpAddr) -> bool {
+    Prefix::new(address, prefix.length()).map(Prefix::subnet) == Some(prefix.subnet())
 }

@@ -581,6 +581,44 @@ fn a_service_that_clients_cannot_reach_is_a_finding_unless_that_may_be_intended(
 }
 
 #[test]
+fn only_a_tcp_service_is_advised_to_listen_on_all_addresses() {
+    for (protocol, advice) in [("tcp", "bind it to all addresses"), ("udp", "bind it to the VIP too")] {
+        let mut host = Host::new().master(ETH0);
+        host.observation.listeners.insert(Listener { address: ip(OWN), port: 53, protocol });
+        let notes = &host.report().instances[0].notes;
+        assert!(notes[0].contains(advice), "{notes:?}");
+    }
+}
+
+#[test]
+fn the_remedy_for_a_port_names_the_interface_at_the_top() {
+    let [bond, bridge] = [8, 9].map(|index| IfIndex::new(index).unwrap());
+    let mut host = Host::new().peer_advertises(None);
+    host.interfaces.insert(Link::plain(bond, name("bond0")));
+    host.interfaces.insert(Link::plain(bridge, name("br0")));
+    host.observation.ports.insert(ETH0, Port { controller: bond, kind: PortKind::Bond });
+    assert_eq!(host.codes(), ["interface-is-port"]);
+    assert!(host.finding().notes[0].starts_with("set `interface bond0`"));
+
+    host.observation.ports.insert(bond, Port { controller: bridge, kind: PortKind::Bridge });
+    assert!(host.finding().message.starts_with("eth0 is a port of the bond bond0"));
+    assert!(host.finding().notes[0].starts_with("set `interface br0`"));
+}
+
+#[test]
+fn a_vip_with_a_longer_prefix_displaces_a_part_of_the_subnet_route() {
+    let mut host = Host::new().master(ETH0);
+    host.instance.addresses[0].prefix = Prefix::new(ip(VIP), 25).unwrap();
+    let query = RouteQuery { destination: ip("192.0.2.64"), vrf: None };
+    let route = SelectedRoute { interface: ETH0, source: Some(ip(VIP)), gateway: None, is_from_kernel: true };
+    host.observation.routes.insert(query, route);
+    assert!(host.finding().message.starts_with("the route to 192.0.2.0/25 has the VIP"));
+
+    host.instance.priority = Priority::new(255).unwrap();
+    assert_eq!(host.codes(), [""; 0]);
+}
+
+#[test]
 fn a_vip_outside_every_subnet_is_only_a_note() {
     let mut host = Host::new();
     host.instance.addresses.push(VirtualAddress::plain(Prefix::host(ip("198.51.100.7"))));
@@ -626,15 +664,5 @@ fn a_vmac_is_moved_only_to_a_zone_that_accepts_adverts() {
         host.observation.firewalld =
             Some(Firewalld { zones: Some(Zones::parse("public", &listing)), has_strict_rpfilter: false });
         assert_eq!(host.finding().commands, expected, "{setting}");
-    }
-}
-
-#[test]
-fn only_a_tcp_service_is_advised_to_listen_on_all_addresses() {
-    for (protocol, advice) in [("tcp", "bind it to all addresses"), ("udp", "bind it to the VIP too")] {
-        let mut host = Host::new().master(ETH0);
-        host.observation.listeners.insert(Listener { address: ip(OWN), port: 53, protocol });
-        let notes = &host.report().instances[0].notes;
-        assert!(notes[0].contains(advice), "{notes:?}");
     }
 }

@@ -5,15 +5,13 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use netlink_packet_route::link::{InfoPortKind, LinkInfo};
-use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, request_links};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::doctor::{AdvertLog, Observation, Plan};
 use vrrpd_proto::packet::captured_datagram;
 use vrrpd_proto::track::Interfaces;
 
+use super::ports;
 use super::socket::{Frame, Receiver};
-use crate::kernel::netlink::Requests;
 use crate::kernel::vrrp_socket::any_advert;
 
 /// The packet socket for adverts, and what it has captured.
@@ -41,7 +39,7 @@ impl<'a> Capture<'a> {
         let scope = Scope {
             interfaces,
             named: plan.endpoints.iter().filter_map(|endpoint| endpoint.interface).collect(),
-            routed: if is_any_interface { routing_interfaces()? } else { BTreeSet::new() },
+            routed: if is_any_interface { routing_interfaces(interfaces)? } else { BTreeSet::new() },
             sources: plan.endpoints.iter().filter_map(|endpoint| endpoint.source).collect(),
         };
         let socket = Receiver::packet(&any_advert())?;
@@ -101,14 +99,12 @@ impl Scope<'_> {
 
 /// Returns the interfaces that pass packets to the IP layer. The port of a bridge or bond does not, and a packet socket
 /// sees its packets again on the bridge or bond.
-fn routing_interfaces() -> io::Result<BTreeSet<IfIndex>> {
-    let is_port = |info: &LinkInfo| matches!(info, LinkInfo::PortKind(kind) if *kind != InfoPortKind::Vrf);
-    let links = Requests::new()?.dump(&request_links())?;
-    let routing = links.iter().filter_map(|entry| match entry {
-        RouteNetlinkMessage::NewLink(link) if !link_infos(link).iter().any(is_port) => {
-            IfIndex::new(link.header.index)
-        }
-        _ => None,
-    });
-    Ok(routing.collect())
+fn routing_interfaces(interfaces: &Interfaces) -> io::Result<BTreeSet<IfIndex>> {
+    let ports = ports::read()?;
+    Ok(interfaces
+        .all()
+        .into_iter()
+        .map(|link| link.index)
+        .filter(|index| !ports.contains_key(index))
+        .collect())
 }

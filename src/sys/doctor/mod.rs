@@ -2,6 +2,7 @@
 //!
 //! No rule, sysctl or address is changed. Only membership reports and duplicate-address probes leave the host.
 
+mod balancer;
 mod capture;
 mod conntrack;
 mod delivery;
@@ -9,8 +10,10 @@ mod firewall;
 mod firewalld;
 mod groups;
 mod iptables;
+mod ipvs_connections;
 mod listeners;
 mod networkd;
+mod ports;
 mod routes;
 mod run;
 mod skips;
@@ -26,6 +29,7 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::doctor::{Check, Observation, Plan};
 use vrrpd_proto::track::Interfaces;
 
+use self::balancer::Balancer;
 pub use self::firewalld::read_firewalld;
 use self::groups::Groups;
 use self::run::Run;
@@ -62,6 +66,7 @@ pub fn observe(
     let mut skips = Skips::default();
     let is_daemon_absent = delivery::is_daemon_absent();
     let groups = Groups::join(plan, interfaces, &mut skips);
+    let balancer = Balancer::start(&plan.balancer);
     let mut observation = Run::start(plan, interfaces, &groups, &mut skips).complete(duration, progress);
     if !plan.listens_only {
         observation.is_daemon_absent = is_daemon_absent;
@@ -71,6 +76,10 @@ pub fn observe(
             Ok(paths) => observation.reverse_paths = paths,
             Err(error) => skips.add(Check::ReversePath, None, format!("cannot look up a route: {error}")),
         }
+        observation.routes = routes::select_all(plan.routes.iter().copied(), &mut skips);
+        // The same dump has just succeeded for `interfaces`.
+        observation.ports = ports::read().unwrap_or_default();
+        observation.balancer = balancer.finish(&mut skips);
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
         observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");

@@ -1,15 +1,18 @@
-//! Route lookups: the interface that leads to a peer, and the kernel's reverse-path check.
+//! Route lookups: the route to a peer or neighbor, and the kernel's reverse-path check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 
-use netlink_packet_route::route::RouteAttribute;
+use netlink_packet_route::route::{
+    RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteProtocol, RouteType, RouteVia,
+};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
-use vrrpd_proto::doctor::{AdvertLog, Destination, Plan, ReversePath};
+use vrrpd_proto::doctor::{AdvertLog, Check, Destination, Plan, ReversePath, RouteQuery, SelectedRoute};
 use vrrpd_proto::track::Interfaces;
 
+use super::skips::Skips;
 use crate::kernel::netlink::Requests;
 use crate::kernel::{route, sysctl};
 
@@ -18,14 +21,74 @@ const MAX_LOOKUPS: usize = 50_000;
 
 /// Returns the interface through which `peer` is routed, within `vrf` if that is given.
 pub(super) fn output_interface(peer: IpAddr, vrf: Option<IfIndex>) -> Option<IfIndex> {
-    let mut request = route::lookup(peer);
-    request.attributes.extend(vrf.map(|vrf| RouteAttribute::Oif(vrf.get())));
-    let reply = Requests::new().ok()?.get(RouteNetlinkMessage::GetRoute(request)).ok()?;
-    let RouteNetlinkMessage::NewRoute(route) = reply else { return None };
+    let query = RouteQuery { destination: peer, vrf };
+    interface_of(&look_up(&mut Requests::new().ok()?, query, RouteFlags::empty())?)
+}
+
+/// Returns the route of each destination that has a unicast route.
+pub(super) fn select_all(
+    queries: impl Iterator<Item = RouteQuery>,
+    skips: &mut Skips,
+) -> BTreeMap<RouteQuery, SelectedRoute> {
+    match Requests::new() {
+        Ok(mut requests) => {
+            queries.filter_map(|query| Some((query, select(&mut requests, query)?))).collect()
+        }
+        Err(error) => {
+            skips.add(Check::Routes, None, format!("cannot look up a route: {error}"));
+            BTreeMap::new()
+        }
+    }
+}
+
+fn select(requests: &mut Requests, query: RouteQuery) -> Option<SelectedRoute> {
+    let resolved = look_up(requests, query, RouteFlags::empty())?;
+    if resolved.header.kind != RouteType::Unicast {
+        return None;
+    }
+    // Only the entry of the routing table has the protocol, and only the resolved route has the source and one next hop.
+    let entry = look_up(requests, query, RouteFlags::FibMatch)?;
+
+    let mut route = SelectedRoute {
+        interface: interface_of(&resolved)?,
+        source: None,
+        gateway: None,
+        is_from_kernel: entry.header.protocol == RouteProtocol::Kernel,
+    };
+    for attribute in &resolved.attributes {
+        match attribute {
+            RouteAttribute::PrefSource(address) => route.source = ip_address(address),
+            RouteAttribute::Gateway(address) => route.gateway = ip_address(address),
+            RouteAttribute::Via(RouteVia::Inet6(address)) => route.gateway = Some((*address).into()),
+            _ => {}
+        }
+    }
+    Some(route)
+}
+
+fn look_up(requests: &mut Requests, query: RouteQuery, flags: RouteFlags) -> Option<RouteMessage> {
+    let mut request = route::lookup(query.destination);
+    request.header.flags = flags;
+    request.attributes.extend(query.vrf.map(|vrf| RouteAttribute::Oif(vrf.get())));
+    match requests.get(RouteNetlinkMessage::GetRoute(request)) {
+        Ok(RouteNetlinkMessage::NewRoute(route)) => Some(route),
+        Ok(_) | Err(_) => None,
+    }
+}
+
+fn interface_of(route: &RouteMessage) -> Option<IfIndex> {
     route.attributes.iter().find_map(|attribute| match attribute {
         RouteAttribute::Oif(index) => IfIndex::new(*index),
         _ => None,
     })
+}
+
+fn ip_address(address: &RouteAddress) -> Option<IpAddr> {
+    match address {
+        RouteAddress::Inet(address) => Some((*address).into()),
+        RouteAddress::Inet6(address) => Some((*address).into()),
+        _ => None,
+    }
 }
 
 /// Returns the senders of `arrived` adverts, and the unicast peers, whose packets `rp_filter` drops.

@@ -35,6 +35,11 @@ fn the_ipvs_connections_survive_failovers_and_upgrades() {
 }
 
 #[test]
+fn the_ipvs_faults_that_pass_health_checks_are_found_by_doctor() {
+    run(launcher("run.sh").args([VRRPD, "doctor.sh"]));
+}
+
+#[test]
 fn snmp_reports_virtual_servers() {
     let mut command = launcher("run.sh");
     for program in

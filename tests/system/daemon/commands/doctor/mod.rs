@@ -4,6 +4,7 @@ mod addresses;
 mod adverts;
 mod clients;
 mod healthy;
+mod host_network;
 mod migration;
 mod side_effects;
 mod site;

@@ -72,6 +72,14 @@ impl Site {
         shell(self.lab.host(number).namespace(), command);
     }
 
+    /// Whether a host with an empty neighbor cache gets a reply to a ping.
+    pub(super) fn pings(&self, number: usize, address: &str) -> bool {
+        let host = self.lab.host(number);
+        host.ip("neighbour flush all");
+        let ping = || Command::new("ping").args(["-c1", "-W1", address]).output();
+        host.namespace().inside(ping).unwrap().status.success()
+    }
+
     /// Adds a chain with policy drop to the table `inet filter`. It accepts ICMPv6, and what `rule` accepts.
     pub(super) fn add_firewall(&self, number: usize, hook: &str, rule: &str) {
         let chain =
@@ -112,7 +120,7 @@ impl Site {
         assert!(waited.is_some(), "host {number} does not report {codes:?}: {}", report.json);
         let status = match codes {
             [] => 0,
-            ["adverts-would-be-dropped"] => 1,
+            ["adverts-would-be-dropped" | "subnet-route-displaced"] => 1,
             _ => 2,
         };
         assert_eq!(report.status, Some(status), "{}", report.json);

@@ -1,0 +1,105 @@
+//! Bridges, route metrics and NAT rules, which other software on the host sets up.
+
+use super::site::{LIMIT, Site, Variant, for_each};
+use crate::harness::cli::run_command;
+use crate::harness::protocol::HIGH;
+use crate::harness::protocol::Protocol::{V3, V3Ipv6, V3Ipv6Unicast, V3Unicast};
+
+const DISPLACED: &str = "subnet-route-displaced";
+const UNICAST: [Variant; 2] = [(V3Unicast, &[]), (V3Ipv6Unicast, &[])];
+
+/// Translates the source address of the packets that leave a host through eth0.
+fn add_source_nat(site: &Site, number: usize, rule: &str) {
+    let chain = format!("type nat hook postrouting priority 100; oifname eth0 {rule}");
+    site.shell(number, &format!("nft 'add table inet nat; add chain inet nat out {{ {chain}\n}}'"));
+}
+
+#[test]
+fn a_bridge_port_is_reported_with_its_bridge_and_not_blamed_on_the_firewall() {
+    for_each(&[(V3Unicast, &[]), (V3, &[]), (V3Ipv6, &[])], |mut site| {
+        let _master = site.start(1, "MASTER");
+        site.shell(
+            2,
+            "ip link add guests address 02:00:00:00:00:02 type bridge; ip link set eth0 master guests; \
+             ip address flush dev eth0 scope global; ip link set guests up; ip address add 10.0.0.2/24 dev guests",
+        );
+        let report = site.doctor(2);
+        assert_eq!((report.codes(), report.status), (vec!["interface-is-port"], Some(2)), "{}", report.json);
+        report.assert_mentions("`interface guests`");
+
+        site.edit(2, "interface eth0", "interface guests");
+        let _backup = site.start(2, "BACKUP");
+        site.expect(2, &[]);
+    });
+}
+
+#[test]
+fn source_nat_causes_no_finding() {
+    for rule in ["masquerade", "snat ip to 10.0.0.NODE"] {
+        for_each(&UNICAST, |site| {
+            for number in [1, 2] {
+                add_source_nat(&site, number, &rule.replace("NODE", &number.to_string()));
+            }
+            // The second run meets the connection tracking entries of the first.
+            for number in [1, 2, 1, 2] {
+                let report = site.doctor(number);
+                assert!(report.codes().is_empty() && !report.has_skipped(), "{rule}: {}", report.json);
+            }
+        });
+    }
+}
+
+#[test]
+fn source_nat_with_a_rule_for_the_peer_alone_is_only_a_note() {
+    for_each(&UNICAST, |site| {
+        add_source_nat(&site, 1, "masquerade");
+        site.add_firewall(1, "input", "ip saddr 10.0.0.2 accept; ip6 saddr 2001:db8::2 accept");
+        let report = site.expect(1, &[]);
+        assert!(report.json["instances"][0]["notes"].to_string().contains("source NAT"), "{}", report.json);
+    });
+}
+
+#[test]
+fn source_nat_for_other_addresses_does_not_hide_a_firewall() {
+    let site = Site::new((V3Unicast, &[]));
+    add_source_nat(&site, 1, "ip saddr 172.17.0.0/16 masquerade");
+    site.add_firewall(1, "input", "");
+    site.expect(1, &["adverts-would-be-dropped"]);
+}
+
+#[test]
+fn a_vip_that_displaces_the_route_to_the_subnet_is_reported_until_it_adds_no_route() {
+    for (protocol, own, metric, repaired) in [
+        (V3, "10.0.0.1/24", "metric 100", "10.0.0.100/32"),
+        (V3Ipv6, "2001:db8::1/64", "metric 1024 nodad", "2001:db8::100/128"),
+    ] {
+        let mut site = Site::new((protocol, &["use_vmac"]));
+        site.shell(1, &format!("ip address del {own} dev eth0; ip address add {own} dev eth0 {metric}"));
+        let node = site.start(1, "MASTER");
+        site.expect(1, &[DISPLACED]).assert_mentions(repaired);
+
+        site.edit(1, protocol.vip(), repaired);
+        let configuration = protocol.configuration(1, HIGH, &["use_vmac"]);
+        node.write_configuration(&configuration.replace(protocol.vip(), repaired));
+        assert_eq!(run_command(&node, &["reload"]).0, Some(0));
+        site.expect(1, &[]);
+        for address in [own.split('/').next().unwrap(), protocol.bare_vip()] {
+            site.lab.wait(LIMIT, address, || site.pings(2, address));
+        }
+    }
+}
+
+#[test]
+fn a_route_metric_or_a_configured_source_alone_displaces_no_route() {
+    let route: &[&str] = &["virtual_routes {\n10.0.0.0/24 dev eth0 src 10.0.0.100\n}"];
+    for_each(&[(V3, &[]), (V3, route), (V3Ipv6, &[])], |site| {
+        site.shell(
+            1,
+            "ip address flush dev eth0 scope global; ip address add 10.0.0.1/24 dev eth0 metric 100; \
+             ip address add 2001:db8::1/64 dev eth0 metric 1024 nodad",
+        );
+        let _master = site.start(1, "MASTER");
+        site.lab.wait(LIMIT, "the VIP is added", || site.lab.host(1).has_address(site.protocol.vip()));
+        site.expect(1, &[]);
+    });
+}
