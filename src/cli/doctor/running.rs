@@ -28,7 +28,9 @@ pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView>
     for vip in status.vips {
         if let Some(view) = views.get_mut(&vip.name) {
             let availability = availability(&vip);
-            view.verdict = Some(DaemonVerdict { availability, message: vip.message, remedy: vip.remedy });
+            let holder = vip.holder.as_deref().map(|holder| vip.holder_phrase(holder));
+            view.verdict =
+                Some(DaemonVerdict { availability, holder, message: vip.message, remedy: vip.remedy });
         }
     }
     for problem in status.health.unwrap_or_default().problems {
@@ -45,7 +47,7 @@ fn availability(vip: &VipStatus) -> Availability {
         _ if vip.severity == Verdict::Critical => Availability::MasterFailing,
         VipVerdict::MasterFailing => Availability::Degraded,
         VipVerdict::NoStandby => Availability::NoStandby,
-        VipVerdict::Served | VipVerdict::StandbyUnknown => Availability::Served,
+        VipVerdict::Served | VipVerdict::StandbyUnknown => Availability::Held,
         VipVerdict::Unknown => Availability::Unknown,
     }
 }

@@ -218,7 +218,7 @@ fn interface_down() {
     let mut node = Node::lb1(WEB).daemon("interface_down");
     node.interfaces.insert(Link { up: false, ..Link::plain(ETH0, IfName::new("eth0").unwrap()) });
     insta::assert_snapshot!(node.output(), @r"
-    web (eth0, VRID 51, multicast): this node cannot observe whether clients are served
+    web (eth0, VRID 51, multicast): this node cannot observe which node holds the VIPs
       cause: Interface eth0 is down
       action: Check with `ip link` that the interface exists and is up, then check the cable and the switch port.
       not fully checked; see below
@@ -232,7 +232,7 @@ fn interface_down() {
 fn check_fails_on_one_node() {
     let node = Node::lb1(WEB).peer_is_master(WEB).daemon("check_fails_on_one_node");
     insta::assert_snapshot!(node.output(), @r"
-    web (eth0, VRID 51, multicast): clients are served, but there is no standby
+    web (eth0, VRID 51, multicast): held by lb2, without a standby
       cause: Health check haproxy failed: exited with status 1
       action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
     0 errors, 0 warnings
@@ -260,7 +260,7 @@ fn weighted_check_fails_without_a_failover() {
     web (eth0, VRID 51, multicast): clients are affected by a failure on the MASTER
       cause: Health check haproxy failed, which lowers the priority by 10: exited with status 1
       action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
-      error[not-served]: web is held by a failing node: check haproxy is failing on lb1
+      error[not-served]: web is held by a failing node: check haproxy is failing on lb1; the `weight` is too small for a failover, because lb1 still has priority 140 and lb2 has 100
         Run `vrrpd switchover --release web` on lb1, and then repair that node.
     1 error, 0 warnings
     exit status 2
@@ -271,7 +271,7 @@ fn weighted_check_fails_without_a_failover() {
 fn peer_stopped() {
     let node = Node::lb1(WEB).master().daemon("peer_stopped");
     insta::assert_snapshot!(node.output(), @r"
-    web (eth0, VRID 51, multicast): clients are served, but there is no standby
+    web (eth0, VRID 51, multicast): held by lb1, without a standby
       cause: web has no standby: 192.0.2.2 is unknown (connection refused)
       action: Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.
     0 errors, 0 warnings
@@ -448,4 +448,10 @@ fn a_firewall_mark_has_udp_flows_if_the_connection_table_shows_one() {
     node.observation.balancer.expire_nodest_conn = Some(false);
     node.observation.balancer.connections.with_udp.insert([10, 1, 0, 11].into());
     assert_eq!(server_codes(node), [Code::UdpFlowsStuck]);
+}
+
+#[test]
+fn an_instance_without_a_valid_vip_is_an_error_even_without_a_daemon() {
+    let report = Node::lb1(&WEB.replace("100/24", "100/24 label eth0:web-frontend")).report();
+    assert!(report.instances[0].has_finding(Code::NoVip) && report.instances[0].has_error());
 }

@@ -31,6 +31,7 @@ fn report(codes: &[Code]) -> Report {
         is_checked: true,
         master: None,
         availability: None,
+        holder: None,
         causes: Vec::new(),
         findings: codes.iter().map(finding).collect(),
         notes: Vec::new(),

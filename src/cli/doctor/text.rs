@@ -148,19 +148,20 @@ fn heading_line(instance: &InstanceReport, terminal: Terminal) -> String {
         || instance.findings.iter().any(|finding| {
             matches!(finding.code, Code::VipBlocked | Code::VmacFiltered | Code::DirectorLoop)
         });
+    let holder = visible(instance.holder.as_deref().unwrap_or("held by a MASTER"));
     let (style, verdict) = match availability {
-        Availability::Served | Availability::NoStandby if may_be_affected => {
-            (WARNING, "clients may be affected, although a MASTER holds the VIPs")
+        Availability::Held | Availability::NoStandby if may_be_affected => {
+            (WARNING, format!("{holder}, but clients may be affected"))
         }
-        Availability::Served => (GOOD, "clients are served"),
-        Availability::NoStandby => (WARNING, "clients are served, but there is no standby"),
-        Availability::Degraded => (WARNING, "clients may be affected by a problem on the MASTER"),
-        Availability::MasterFailing => (ERROR, "clients are affected by a failure on the MASTER"),
-        Availability::NoMaster => (ERROR, "clients are not served"),
-        Availability::SplitBrain => (ERROR, "clients are affected by a split brain"),
-        Availability::Unknown => (WARNING, "this node cannot observe whether clients are served"),
+        Availability::Held => (GOOD, holder.to_string()),
+        Availability::NoStandby => (WARNING, format!("{holder}, without a standby")),
+        Availability::Degraded => (WARNING, "clients may be affected by a problem on the MASTER".to_owned()),
+        Availability::MasterFailing => (ERROR, "clients are affected by a failure on the MASTER".to_owned()),
+        Availability::NoMaster => (ERROR, "clients are not served".to_owned()),
+        Availability::SplitBrain => (ERROR, "clients are affected by a split brain".to_owned()),
+        Availability::Unknown => (WARNING, "this node cannot observe which node holds the VIPs".to_owned()),
     };
-    format!("{heading}: {}", terminal.paint(&style, verdict))
+    format!("{heading}: {}", terminal.paint(&style, &verdict))
 }
 
 /// Formats the causes with their remedies. A cause that several instances share is printed for the first of them.

@@ -32,6 +32,7 @@ pub enum Code {
     StrayAddress,
     VridCollision,
     ForwardingOff,
+    NoVip,
     VipBlocked,
     VmacFiltered,
     NotServed,
@@ -46,7 +47,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 18] = [
+    const OF_NETWORK: [Self; 19] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -55,6 +56,7 @@ impl Code {
         Self::StrayAddress,
         Self::VridCollision,
         Self::ForwardingOff,
+        Self::NoVip,
         Self::VipBlocked,
         Self::VmacFiltered,
         Self::NotServed,
@@ -253,6 +255,13 @@ impl Code {
                               or RADIUS, is cut off meanwhile, although other real servers are up.",
                 remedy: "Set `net.ipv4.vs.expire_nodest_conn` to 1 on every node; it applies to IPv6 too. Add the setting to \
                          /etc/sysctl.d/, and the module `ip_vs` to /etc/modules-load.d/.",
+            },
+            Self::NoVip => Definition {
+                name: "no-vip",
+                title: "an instance has lost all its VIPs to invalid lines",
+                explanation: "Every line that lists a VIP of the instance is invalid, for example because of a typo or a \
+                              label of more than 15 characters. The instance can win the election, but adds no address.",
+                remedy: crate::health::Code::ConfigError.remedy(),
             },
             Self::NotServed => Definition {
                 name: "not-served",

@@ -24,6 +24,8 @@ pub struct DaemonView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DaemonVerdict {
     pub availability: Availability,
+    /// What is known about the node that holds the VIPs, such as `held by lb1`.
+    pub holder: Option<String>,
     pub message: String,
     pub remedy: Option<String>,
 }
@@ -69,8 +71,7 @@ impl DaemonView {
         let mut mismatches = Vec::new();
         let mut failures = Vec::new();
         let mut has_critical_cause = false;
-        for problem in
-            self.problems.iter().filter(|problem| self.is_listed(problem.code, report)).take(MAX_LISTED)
+        for problem in self.problems.iter().filter(|problem| self.is_listed(problem, report)).take(MAX_LISTED)
         {
             has_critical_cause |= problem.severity == Severity::Error;
             if problem.is_mismatch() {
@@ -88,11 +89,23 @@ impl DaemonView {
     }
 
     /// Whether a problem helps to explain the verdict, and is not described better elsewhere in `report`.
-    fn is_listed(&self, code: health::Code, report: &InstanceReport) -> bool {
+    fn is_listed(&self, problem: &DaemonProblem, report: &InstanceReport) -> bool {
         use health::Code as Problem;
+        let code = problem.code;
         match code {
             // The verdict and the finding `sysctl-unset` state these.
-            Problem::SplitBrain | Problem::NoStandby | Problem::SysctlFailed => false,
+            Problem::SplitBrain
+            | Problem::NoMaster
+            | Problem::MasterFailing
+            | Problem::NoStandby
+            | Problem::SysctlFailed => false,
+            // Without an error, the finding `not-served` quotes the verdict.
+            Problem::ClientProbeFailed => {
+                report.has_error()
+                    || self.verdict.as_ref().is_none_or(|verdict| verdict.message != problem.cause.message)
+            }
+            Problem::VipBlocked => !report.has_finding(Code::VipBlocked),
+            Problem::VipMissing => !report.has_finding(Code::NoVip),
             // These have no effect on which node holds the VIPs.
             Problem::CheckDisabled | Problem::NotifyFailed | Problem::ResetUnavailable => false,
             // The examination of the host also names the chain or the command.
@@ -107,7 +120,10 @@ impl DaemonView {
 
     /// Adds the verdict. Its sentence is left out if an error may already explain it.
     fn add_verdict(&self, report: &mut InstanceReport, has_critical_cause: bool) {
-        let Some(DaemonVerdict { availability, message, remedy }) = self.verdict.clone() else { return };
+        let Some(DaemonVerdict { availability, holder, message, remedy }) = self.verdict.clone() else {
+            return;
+        };
+        report.holder = holder;
         report.availability = Some(availability);
         if report.has_error() {
             return;

@@ -13,7 +13,7 @@ use super::delivery::Delivery;
 use super::directors::{Directors, LoopCandidates};
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
-use super::report::{InstanceReport, Report, Unchecked};
+use super::report::{Finding, InstanceReport, Report, Unchecked};
 use super::routers::Members;
 use super::services::Services;
 use super::shell::Shell;
@@ -162,6 +162,10 @@ impl<'a> Examination<'a> {
                     empty_report(settings)
                 }
             };
+            if self.model.instances_with_rejected_vips.contains(&settings.name) {
+                let finding = Finding::new(Code::NoVip, "every line that lists a VIP is invalid".to_owned());
+                instance.findings.push(Finding { notes: vec![Code::NoVip.remedy().to_owned()], ..finding });
+            }
             if let Some(view) = view {
                 view.add_to(&mut instance);
             }
@@ -375,6 +379,7 @@ fn empty_report(settings: &VrrpInstance) -> InstanceReport {
         is_checked: false,
         master: None,
         availability: None,
+        holder: None,
         causes: Vec::new(),
         findings: Vec::new(),
         notes: Vec::new(),

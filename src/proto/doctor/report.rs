@@ -58,6 +58,8 @@ pub struct InstanceReport {
     pub master: Option<(IpAddr, bool)>,
     /// The running daemon's verdict on the VIPs.
     pub availability: Option<Availability>,
+    /// See [`DaemonVerdict::holder`](super::DaemonVerdict::holder).
+    pub holder: Option<String>,
     /// The known causes of that verdict and of the findings. They do not affect the exit status.
     pub causes: Vec<CauseAndRemedy>,
     pub findings: Vec<Finding>,
@@ -85,10 +87,10 @@ impl InstanceReport {
     }
 }
 
-/// Whether the clients of an instance are served, according to the running daemon.
+/// The state of the VIPs of an instance, according to the running daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Availability {
-    Served,
+    Held,
     NoStandby,
     /// The master has a failure that may not affect clients.
     Degraded,

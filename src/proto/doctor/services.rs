@@ -19,8 +19,6 @@ const HOST_PORTS: [u16; 16] =
     [22, 67, 68, 111, 123, 161, 179, 546, 547, 2379, 2380, 3784, 4784, 5353, 5355, 9100];
 /// The start of the range from which Linux assigns ports to clients.
 const FIRST_EPHEMERAL_PORT: u16 = 32768;
-/// The lowest priority of the hooks that IPVS has in the input path.
-const IPVS_PRIORITY: i32 = 98;
 
 /// Port numbers, each with its protocol.
 type Ports = BTreeSet<(u16, &'static str)>;
@@ -42,8 +40,7 @@ impl<'a> Services<'a> {
                 ports.entry(address).or_default().insert((port, protocol));
             }
         }
-        let is_filtered =
-            global.firewall.priority < IPVS_PRIORITY && global.place.net_namespace_ipvs.is_none();
+        let is_filtered = global.filters_before_ipvs();
         let balanced = model.virtual_servers.iter().filter_map(|server| match server.service {
             Service::Address { address, .. } if is_filtered => Some(address),
             _ => None,

@@ -138,11 +138,9 @@ fn a_hostile_reply_is_bounded_and_escaped_and_the_query_stays_private() {
         for path in ["/", "/metrics", "/v1/node", "/v1/nodes"] {
             let body = get(site.lab.host(number).namespace(), &format!("10.1.0.{number}:9165"), path).1;
             assert!(body.contains("client_probe") || (number, path) == (1, "/v1/node"), "{path}: {body}");
-            assert!(
-                !body.contains("hunter2") && !body.contains("<script>\\") && !body.contains('\x1b'),
-                "{path}: {body}"
-            );
+            assert!(!body.contains("hunter2") && !body.contains('\x1b'), "{path}: {body}");
             assert!(body.len() < 50_000, "{path}");
+            assert!(path != "/" || body.contains("not HTTP: <code>&lt;script&gt;"), "{body}");
         }
     }
 }
