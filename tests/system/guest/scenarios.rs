@@ -40,6 +40,11 @@ fn the_ipvs_faults_that_pass_health_checks_are_found_by_doctor() {
 }
 
 #[test]
+fn no_accept_is_no_problem_without_nftables() {
+    run(launcher("run.sh").args([VRRPD, "blocked_vip.sh"]));
+}
+
+#[test]
 fn snmp_reports_virtual_servers() {
     let mut command = launcher("run.sh");
     for program in
@@ -108,5 +113,10 @@ mod qemu {
     #[test]
     fn the_ipvs_table_follows_reloads_and_respawns() {
         run(launcher("run.sh").args(["--qemu", VRRPD, "table.sh"]));
+    }
+
+    #[test]
+    fn a_director_that_drops_its_clients_reports_it() {
+        run(launcher("run.sh").args(["--qemu", VRRPD, "blocked_vip.sh"]));
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
-use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen};
+use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen, blocked_vips};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
 use vrrpd_proto::takeover::services::CallId;
@@ -645,6 +645,9 @@ impl Executor {
         problems.extend(unmet_sysctls::problems(engine, self.own_interfaces.unmet_settings()));
         problems.extend(failed_scripts::problems(engine, &self.notify_scripts));
         problems.extend(self.resets.problem(engine.model()));
+        if !self.firewall.has_failed() {
+            problems.extend(blocked_vips(engine.view(), kernel::is_forwarding_off));
+        }
         problems
     }
 

@@ -13,7 +13,7 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
-use vrrpd_proto::engine::{Engine, Event, blocked_vips, stray_vips};
+use vrrpd_proto::engine::{Engine, Event, stray_vips};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
@@ -384,7 +384,6 @@ impl Worker {
                 if first == 0 {
                     problems.extend(self.driver.problems());
                     problems.extend(self.executor.problems(now, self.driver.engine()));
-                    problems.extend(blocked_vips(self.driver.engine().view(), kernel::is_forwarding_off));
                     // The backlog may be about to remove them.
                     if self.executor.is_backlog_empty() {
                         problems.extend(stray_vips(

@@ -193,6 +193,11 @@ impl Firewall {
         }
     }
 
+    /// Whether the kernel rejects the rules, as one without nftables does.
+    pub fn has_failed(&self) -> bool {
+        self.thread.as_ref().is_some_and(FirewallThread::has_failed)
+    }
+
     /// Whether a firewall change has been applied or rejected.
     pub fn is_applied(&self, ticket: FirewallTicket) -> bool {
         ticket.0 <= self.done

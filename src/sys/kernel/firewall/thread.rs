@@ -43,8 +43,15 @@ pub(super) enum Change {
 /// The handle of the firewall thread. Dropping it ends the thread.
 pub(super) struct FirewallThread {
     batches: mpsc::Sender<Vec<Change>>,
+    progress: watch::Receiver<Progress>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
     /// The number of batches of changes that the firewall thread has processed.
-    done: watch::Receiver<u64>,
+    done: u64,
+    /// Whether the kernel has rejected the last transaction.
+    has_failed: bool,
 }
 
 impl FirewallThread {
@@ -54,10 +61,10 @@ impl FirewallThread {
     /// The thread or the descriptors of its runtime cannot be created.
     pub(super) fn start(settings: FirewallTable) -> io::Result<Self> {
         let (sender, batches) = mpsc::channel(1);
-        let (progress, done) = watch::channel(0);
+        let (reporter, progress) = watch::channel(Progress::default());
         let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move |runtime: Runtime| {
-            runtime.block_on(async { Thread::new(settings, progress).run(batches).await })
+            runtime.block_on(async { Thread::new(settings, reporter).run(batches).await })
         };
         let builder = thread::Builder::new().name("firewall".to_owned()).stack_size(STACK);
         if let Err((runtime, error)) = blocking::spawn_dedicated(builder, runtime, work) {
@@ -65,7 +72,7 @@ impl FirewallThread {
             runtime.shutdown_background();
             return Err(error);
         }
-        Ok(Self { batches: sender, done })
+        Ok(Self { batches: sender, progress })
     }
 
     /// Sends a batch of changes to the firewall thread. The previous batch must have completed.
@@ -81,8 +88,12 @@ impl FirewallThread {
     /// The thread has ended, which is a bug.
     pub(super) async fn progress(&mut self) -> io::Result<u64> {
         let gone = |_| io::Error::other("the firewall thread has exited");
-        self.done.changed().await.map_err(gone)?;
-        Ok(*self.done.borrow_and_update())
+        self.progress.changed().await.map_err(gone)?;
+        Ok(self.progress.borrow_and_update().done)
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.progress.borrow().has_failed
     }
 }
 
@@ -92,11 +103,11 @@ struct Thread {
     retry: Retry,
     /// The last nftables transaction failed, and the failure has been logged.
     failed: bool,
-    progress: watch::Sender<u64>,
+    progress: watch::Sender<Progress>,
 }
 
 impl Thread {
-    fn new(settings: FirewallTable, progress: watch::Sender<u64>) -> Self {
+    fn new(settings: FirewallTable, progress: watch::Sender<Progress>) -> Self {
         let watch = RemovalWatch::new().inspect_err(|error| {
             // A kernel without this subscription has no nftables either, which is logged when a table is
             // needed.
@@ -123,7 +134,7 @@ impl Thread {
                     if sweeps {
                         self.tables.sweep();
                     }
-                    self.progress.send_modify(|done| *done += 1);
+                    self.progress.send_modify(|progress| progress.done += 1);
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),
                 () = or_pending(retry) => {
@@ -195,6 +206,11 @@ impl Thread {
     /// and schedules a retry after a failure.
     fn record_result(&mut self, done: Result<(), FirewallError>) {
         let had_failed = std::mem::replace(&mut self.failed, done.is_err());
+        // This need not wake the VRRP process, which reads it only for a status request.
+        self.progress.send_if_modified(|progress| {
+            progress.has_failed = done.is_err();
+            false
+        });
         match &done {
             Ok(()) if had_failed => info!("installed the firewall rules after a retry"),
             Err(error) if !had_failed => {
