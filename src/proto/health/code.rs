@@ -178,8 +178,7 @@ impl Code {
                 Critical,
                 "Client probe failing",
                 "On the MASTER, check that the service runs and listens on the VIP, and that the firewall accepts its \
-                 port. `vrrpd doctor` there finds some of these faults. vrrpd does not move the VIP because of a client \
-                 probe.",
+                 port. To try another node first, run `vrrpd switchover` there. A client probe never moves the VIP.",
             ),
             Self::AdvertsMissing => (
                 "adverts_missing",
@@ -200,7 +199,7 @@ impl Code {
                 Warning,
                 "MASTER does not answer polls",
                 "Run `vrrpd status` on the MASTER, and check its firewall and its `metrics` line. A firewall that drops \
-                 the polls may drop clients too.",
+                 the polls may drop clients too. If that node now runs keepalived, remove it from the `nodes` line.",
             ),
             Self::InterfaceDown => (
                 "interface_down",

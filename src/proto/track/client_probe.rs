@@ -13,6 +13,8 @@ use super::run_result::RunResult;
 
 /// How long failures are ignored after a change of master, whose `notify_master` may still be starting the service.
 const STARTUP_TIME: Duration = Duration::from_secs(30);
+/// A master that is heard this soon after a restart of the VRRP process is taken for the one from before.
+const RESUME_TIME: Duration = Duration::from_secs(5);
 /// The number of failures in a row that are an outage.
 const FAILURES_TO_REPORT: u32 = 3;
 /// How long a result stays valid. It covers a restart of the checker process.
@@ -76,6 +78,8 @@ pub struct ClientProbeMonitor {
     status: ClientProbeStatus,
     /// `None` while the probe is paused.
     observation: Option<Observation>,
+    /// Until when the next master that is heard is not a new one.
+    resumes_until: Option<Instant>,
 }
 
 /// The runs against one master.
@@ -83,7 +87,8 @@ pub struct ClientProbeMonitor {
 struct Observation {
     master: IpAddr,
     started: Instant,
-    has_passed: bool,
+    /// Whether the master may still be starting its service.
+    is_new_master: bool,
     last_result: Instant,
     failures: u32,
     /// [`HeardMaster::adverts_received`] at the first of `failures`.
@@ -98,12 +103,21 @@ impl ClientProbeMonitor {
         Self {
             status: ClientProbeStatus { state: ClientProbeState::Pending(None), since: now },
             observation: None,
+            resumes_until: None,
         }
+    }
+
+    /// Records that this process continues the work of an earlier one, as after an upgrade, so the master has not changed.
+    pub fn resume(&mut self, now: Instant) {
+        self.resumes_until = Some(now + RESUME_TIME);
     }
 
     /// Records that the probe cannot run. The next master that is heard counts as a new one.
     pub fn pause(&mut self, now: Instant, reason: PauseReason) {
         self.observation = None;
+        if reason == PauseReason::HoldsVip {
+            self.resumes_until = None;
+        }
         self.enter(now, ClientProbeState::Paused(reason));
     }
 
@@ -119,7 +133,7 @@ impl ClientProbeMonitor {
                 self.observation = Some(Observation {
                     master: master.address,
                     started: now,
-                    has_passed: false,
+                    is_new_master: self.resumes_until.take().is_none_or(|until| until < now),
                     last_result: now,
                     failures: 0,
                     adverts_at_first_failure: 0,
@@ -140,7 +154,7 @@ impl ClientProbeMonitor {
 
         observation.last_result = now;
         let state = if result.is_success() {
-            observation.has_passed = true;
+            observation.is_new_master = false;
             observation.failures = 0;
             ClientProbeState::Passing
         } else if observation.count_failure(now, master) {
@@ -180,7 +194,7 @@ impl ClientProbeMonitor {
 impl Observation {
     /// Counts a failure, and returns whether the failures so far are an outage.
     fn count_failure(&mut self, now: Instant, master: HeardMaster) -> bool {
-        if !self.has_passed && now.since(self.started) < STARTUP_TIME {
+        if self.is_new_master && now.since(self.started) < STARTUP_TIME {
             return false;
         }
         if self.failures == 0 {
@@ -216,7 +230,10 @@ mod tests {
     /// Runs the probe once for each character, and returns the state after each. `+` passes, `-` fails, `s` fails while
     /// the master is silent, `.` gets no result, `m` fails against another master, and `p` is paused.
     fn states(runs: &str) -> String {
-        let mut monitor = ClientProbeMonitor::new(at(0));
+        states_of(ClientProbeMonitor::new(at(0)), runs)
+    }
+
+    fn states_of(mut monitor: ClientProbeMonitor, runs: &str) -> String {
         let mut adverts = 0;
         let mut states = String::new();
         for (run, start) in runs.chars().zip((0..).step_by(2)) {
@@ -249,6 +266,15 @@ mod tests {
     fn a_new_master_has_thirty_seconds_to_start_its_service() {
         assert_eq!(states(&"-".repeat(18)), "?".repeat(17) + "F");
         assert_eq!(states(&format!("+---{}", "m".repeat(18))), format!("+??F{}F", "?".repeat(17)));
+    }
+
+    #[test]
+    fn an_upgrade_of_the_observer_is_no_change_of_master() {
+        for (runs, expected) in [("p---", "p??F"), ("ppp---", "ppp???"), ("-mmm", "????")] {
+            let mut monitor = ClientProbeMonitor::new(at(0));
+            monitor.resume(at(0));
+            assert_eq!(states_of(monitor, runs), expected);
+        }
     }
 
     #[test]

@@ -137,16 +137,15 @@ impl Entry {
     /// Returns the number of polls in a row that the other node may miss before the condition counts as over.
     fn max_unanswered(&self) -> u8 {
         match self.condition.kind {
-            NodeAlert::SplitBrain
-            | NodeAlert::NoMaster
-            | NodeAlert::MasterFailing
-            | NodeAlert::ClientProbeFailed => u8::from(self.is_raised),
+            NodeAlert::SplitBrain | NodeAlert::NoMaster | NodeAlert::MasterFailing => {
+                u8::from(self.is_raised)
+            }
             // The missing replies are the condition itself, so the node has stopped advertising.
             NodeAlert::MasterUnreachable => 0,
             // An unknown node is no standby, so another node must have become one.
             NodeAlert::NoStandby => 0,
             // One minute, which covers a restart.
-            NodeAlert::ConfigDrift => 12,
+            NodeAlert::ConfigDrift | NodeAlert::ClientProbeFailed => 12,
         }
     }
 
@@ -219,6 +218,12 @@ mod tests {
         assert_eq!(drift(["x".repeat(40), "?".repeat(12), "x".repeat(20)]), ["300 BEGIN 10.0.0.2"]);
         let ended = ["300 BEGIN 10.0.0.2", "365 END 10.0.0.2"];
         assert_eq!(drift(["x".repeat(61), "?".repeat(20), String::new()]), ended);
+    }
+
+    #[test]
+    fn a_failed_client_probe_is_raised_at_once_and_outlasts_a_restart_of_the_observer() {
+        let polls = format!("x{}x.", "?".repeat(12));
+        assert_eq!(changes(NodeAlert::ClientProbeFailed, &polls), ["0 BEGIN 10.0.0.2", "70 END 10.0.0.2"]);
     }
 
     #[test]

@@ -67,6 +67,13 @@ impl ClientProbes {
         }
     }
 
+    /// Records that this process continues with the instances of an earlier one.
+    pub(super) fn resume(&mut self, now: Instant) {
+        for entry in self.entries.values_mut() {
+            entry.monitor.resume(now);
+        }
+    }
+
     /// Returns when to call [`Self::take_due`].
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.schedule.front().map(|(due, _)| *due)
@@ -76,7 +83,8 @@ impl ClientProbes {
     pub(super) fn take_due(&mut self, now: Instant, engine: &Engine) -> Vec<ProbeKey> {
         let mut keys = Vec::new();
         for _ in 0..MAX_RUNS_PER_REQUEST {
-            let Some((_, id)) = self.schedule.pop_front_if(|(due, _)| *due <= now) else { break };
+            let Some(&(_, id)) = self.schedule.front().filter(|(due, _)| *due <= now) else { break };
+            self.schedule.pop_front();
             self.schedule.push_back((now + ClientProbeMonitor::INTERVAL, id));
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             match entry.reachable_master(now, engine) {

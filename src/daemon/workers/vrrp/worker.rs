@@ -241,6 +241,9 @@ impl Worker {
 
     /// Starts the engine where the previous VRRP process has left off.
     fn resume(&mut self, kept: Kept) {
+        if !kept.instances.is_empty() {
+            self.client_probes.resume(kernel::now());
+        }
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
         self.handle(Event::Start(&resume));

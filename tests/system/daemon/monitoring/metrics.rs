@@ -7,7 +7,6 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tempfile::TempDir;
 
 use super::prometheus::Prometheus;
 use crate::harness::known_differences::fails_in_keepalived;

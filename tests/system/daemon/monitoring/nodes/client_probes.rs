@@ -1,4 +1,4 @@
-//! `client_probe`: when it runs, whom it blames, and which alerts it raises.
+//! `client_probe`: when it runs, which node reports its failure, and which alerts it raises.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -72,8 +72,9 @@ fn without_nodes_the_observer_alerts_once_even_in_maintenance_and_across_an_upgr
     assert_eq!(check(&backup), Some(2));
 
     assert_eq!(run_command(&backup, &["upgrade"]).0, Some(0));
-    wait_for_status(&site, &backup, "not counted yet");
-    site.lab.assert_holds(Duration::from_secs(8), "the alert stays raised", || site.alert_calls(2) == begin);
+    // After a change of master, this would take more than 30 s.
+    site.lab.wait(Duration::from_secs(25), "the outage is reported again", || check(&backup) == Some(2));
+    site.lab.assert_holds(Duration::from_secs(6), "the alert stays raised", || site.alert_calls(2) == begin);
     server.respond_with(HEALTHY);
     site.wait_for_alert_calls(2, &format!("{begin}{}", begin.replace("BEGIN", "END")));
     assert!(!backup.log().contains("hunter2") && !backup.has_address(VIP));
