@@ -18,7 +18,7 @@ use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Host, Node, Program};
 use crate::harness::pair::{Pair, SLACK, SubjectIs, wait_for_vip};
-use crate::harness::protocol::{HIGH, Protocol};
+use crate::harness::protocol::{HIGH, LOW, Protocol};
 
 /// Timeout after which a connection attempt counts as dropped.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
@@ -214,7 +214,11 @@ fn a_flushed_ruleset_is_restored_and_logged_once() {
 #[test]
 fn a_busy_nftables_delays_no_advert() {
     fails_in_keepalived("a_busy_nftables_delays_no_advert", || {
-        let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &["no_accept"], &["no_accept"]);
+        let configurations = [
+            Protocol::V3.configuration(1, HIGH, &["no_accept"]),
+            Protocol::V3.configuration(2, LOW, &["no_accept"]),
+        ];
+        let pair = Pair::settled_as(Protocol::V3, SubjectIs::Master, configurations);
         let node = &pair.master;
         let busy = PausedFirewallThread::start(node);
         let lines = ["no_accept", "virtual_ipaddress_excluded {", "10.0.0.101/24", "}"];

@@ -360,6 +360,7 @@ fn a_repeated_vip_causes_no_second_master_beside_keepalived() {
 fn a_unicast_gateway_runs_in_strict_mode() {
     let lab = Lab::new(2);
     let start = |number: usize, priority: u8| {
+        lab.host(number).set_sysctl("net/ipv4/ip_forward", "1");
         let unicast = format!("strict_mode\nunicast_peer {{\n10.0.0.{}\n}}", 3 - number);
         lab.host(number).start(Program::Vrrpd, &Protocol::V3.configuration(number, priority, &[&unicast]))
     };
