@@ -12,7 +12,7 @@ use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 use super::denial::Denial;
 use super::outcome::visible_lines;
 use super::query::describe_unreachable;
-use super::{Outcome, progress};
+use super::{Outcome, drain_wait, progress};
 use crate::exit::Exit;
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
@@ -42,7 +42,21 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         },
         Err(error) => outcome_of(&error, &socket),
     };
-    outcome.print_reply()
+    let status = outcome.print_reply();
+    match command {
+        ControlCommand::Maintenance { on: true, names, .. } if status == Exit::Success => {
+            wait_for_drains(names, json, read_socket)
+        }
+        _ => status,
+    }
+}
+
+fn wait_for_drains(names: &[String], json: bool, read_socket: &Path) -> Exit {
+    match drain_wait::wait(read_socket, names, !json) {
+        Ok(Some(ending)) if !json => Outcome::output(ending).print_reply(),
+        Ok(_) => Exit::Success,
+        Err(error) => Outcome::failure(error.to_string()).print_reply(),
+    }
 }
 
 /// Returns the instances and sync groups that `command` moves between nodes.

@@ -11,6 +11,7 @@ mod config_node;
 mod default_file;
 mod denial;
 mod doctor;
+mod drain_wait;
 mod duration;
 mod explain;
 mod flags;

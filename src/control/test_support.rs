@@ -43,6 +43,7 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
     InstanceStatus {
         group_master: None,
         client_probe: None,
+        drain: None,
         state,
         reason: Reason::Start,
         since: Instant::ZERO,

@@ -6,6 +6,7 @@
 pub mod balancer;
 pub mod bfd;
 pub mod doctor;
+pub mod drain;
 pub mod engine;
 pub mod health;
 pub mod notify;

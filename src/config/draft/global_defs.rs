@@ -23,6 +23,7 @@ pub(crate) struct GlobalDraft {
     pub(crate) lower_prio_no_advert: bool,
     pub(crate) higher_prio_send_advert: bool,
     pub(crate) fast_handover: bool,
+    pub(crate) drain_connections: Option<Duration>,
     pub(crate) owner_ignore_adverts: bool,
     pub(crate) check_unicast_src: bool,
     pub(crate) skip_check_adv_addr: bool,

@@ -103,6 +103,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) promote_secondaries: Option<Position>,
     pub(crate) reset_connections: bool,
     pub(crate) fast_handover: Option<bool>,
+    pub(crate) drain_connections: Option<Duration>,
     pub(crate) client_probes: Vec<Probe>,
     /// Whether the block lists any VIP, even on a line that was rejected.
     pub(crate) lists_vips: bool,

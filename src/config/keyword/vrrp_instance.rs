@@ -1,8 +1,9 @@
 //! The `vrrp_instance` block.
 
 use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
 
-use vrrpd_model::config::{InitialState, Password};
+use vrrpd_model::config::{DrainScope, InitialState, Password};
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
@@ -127,6 +128,10 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         // vrrpd extensions.
         Row::boolean("reset_connections", |d, yes| d.reset_connections = yes),
         Row::boolean("fast_handover", |d, yes| d.fast_handover = Some(yes)),
+        Row::words("drain_connections", "<1-3600>", |d, l| {
+            d.drain_connections = Some(Duration::from_secs(l.number(1, DrainScope::MAX_SECONDS)?));
+            Ok(())
+        }),
         // Free text only follows a URL, and `Disclosure` hides the values of every line that has one.
         Row::words("client_probe", probe::USAGE, probe::parse_client_probe).quotable().bare_is_allowed(),
         Row::entries(

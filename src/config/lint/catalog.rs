@@ -101,6 +101,50 @@ pub static ALL: &[Lint] = &[
         remedy: "Monitor the virtual server from another host. A `ping` probe still shows whether the VIP is reachable.",
     },
     Lint {
+        code: "drain-differs",
+        title: "the nodes differ in `drain_connections`",
+        why: "A connection survives a planned move only while the old master drains it and the new master forwards it. \
+              If only the new master has the keyword, a client waits for that time instead of getting a reset.",
+        example: "a.conf: drain_connections 60\nb.conf: (no drain_connections)",
+        remedy: "Use the same `drain_connections` on all nodes.",
+    },
+    Lint {
+        code: "drain-incomplete",
+        title: "`drain_connections` does not cover all connections of an instance",
+        why: "The keyword covers the TCP connections to VIPs on the instance's interface. It leaves the ports of \
+              virtual servers to the IPVS sync daemon. The other connections break in a move, as without the keyword.",
+        example: "vrrp_instance web { drain_connections 60 ... }\nvirtual_server 10.0.0.100 80 { ... }",
+        remedy: "Use `lvs_sync_daemon` for virtual servers, and an instance for each interface that has VIPs. To \
+                 accept the remaining gap, add `# vrrpd: allow drain-incomplete` to the instance.",
+    },
+    Lint {
+        code: "drain-with-role",
+        title: "a drain keeps clients on a node that has lost its role",
+        why: "`drain_connections` is for proxies, where every node can serve every client. During a drain, existing \
+              connections and new ones from the old master itself still reach the old master. A database there may \
+              have become a replica.",
+        example: "vrrp_script primary { selects_role ... }\nvrrp_instance db { drain_connections 60 track_script { primary } ... }",
+        remedy: "Set `drain_connections` only in the instances of proxies. Use `reset_connections` for a database.",
+    },
+    Lint {
+        code: "drain-without-effect",
+        title: "`drain_connections` has no effect on an instance",
+        why: "The keyword does not apply to an instance with a `vrrp_takeover` or without accept mode, or while any \
+              virtual server uses a firewall mark. It also needs a VIP on the instance's interface that is not \
+              link-local. A move breaks the instance's connections, as without the keyword.",
+        example: "vrrp_instance web { drain_connections 60 no_accept ... }",
+        remedy: "Set `drain_connections` only in the instances to which it applies.",
+    },
+    Lint {
+        code: "drain-without-routes",
+        title: "a draining node lacks the instance's virtual routes",
+        why: "The old master removes its virtual routes and rules when it leaves MASTER, and replies to its clients \
+              without them. A client that it cannot reach then hangs until the drain ends.",
+        example: "vrrp_instance web { drain_connections 60 virtual_routes { default via 10.0.0.254 } ... }",
+        remedy: "Give every node a permanent route to the clients. If the virtual routes are for other traffic, add \
+                 `# vrrpd: allow drain-without-routes` to the instance.",
+    },
+    Lint {
         code: "equal-priority",
         title: "two nodes have the highest priority",
         why: "The nodes' IP addresses and their start order decide which one is MASTER. Two nodes with priority \

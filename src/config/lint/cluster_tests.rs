@@ -277,6 +277,21 @@ fn sync_daemons_must_have_the_same_id_port_and_group() {
 }
 
 #[test]
+fn a_node_that_lacks_drain_connections_or_has_another_time_is_reported() {
+    for (line, summary) in [
+        ("drain_connections 60", None),
+        ("drain_connections 30", Some("`drain_connections` is 60 on a and 30 on b")),
+        ("", Some("a has `drain_connections` and b does not")),
+    ] {
+        let global = format!("global_defs {{\ndrain_connections 60\n}}\n{}", node(150, ""));
+        let found = cluster(&[global, node(100, line)]).findings;
+        let summaries: Vec<_> =
+            found.iter().map(|(node, one)| (*node, one.code, one.text.split(',').next().unwrap())).collect();
+        assert_eq!(summaries, Vec::from_iter(summary.map(|summary| (1, "drain-differs", summary))));
+    }
+}
+
+#[test]
 fn a_weight_that_only_equals_the_priority_difference_is_too_small() {
     for (weight, is_reported) in [(-20, true), (-21, false), (20, true), (21, false)] {
         let script = format!("vrrp_script one {{\nscript /bin/true\nweight {weight}\n}}\n");

@@ -7,6 +7,7 @@ mod client_probes;
 mod cluster;
 #[cfg(test)]
 mod cluster_tests;
+mod drains;
 mod finding;
 mod instances;
 mod nodes;
@@ -69,6 +70,7 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     found.extend(script_user::lint(model));
     probes::lint(model, &mut found);
     client_probes::lint(model, &mut found);
+    drains::lint(model, &mut found);
     instances::lint(model, &mut found);
     vips::lint(model, &mut found);
     servers::lint(model, &mut found);

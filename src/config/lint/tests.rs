@@ -127,6 +127,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let both = |second: &str| instance("a", 1, VIP) + &instance("b", 2, &VIP.replace("100", second));
     let nodes = |lines: &str| format!("global_defs {{\n nodes 10.0.0.1:9165 10.0.0.2:9165\n {lines}\n}}\n");
     let probe = |lines: &str| script(&format!("probe {lines}"));
+    let draining = |lines: &str| instance("a", 1, &format!("{VIP}\n drain_connections 60\n {lines}"));
     let grouped = |text: String| format!("{GROUP}{text}");
     let with_other = |text: String| text + &instance("c", 2, &VIP.replace("100", "101"));
     let ipv6_server = |kind: &str, vip: &str| {
@@ -152,6 +153,29 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
                 .replace(VIP, &format!("{VIP}\n client_probe http://10.0.0.100/")),
             server("10.0.0.100", "delay_loop 6")
                 .replace(VIP, &format!("{VIP}\n client_probe tcp 10.0.0.100:22")),
+        ),
+        ("drain-without-effect", draining("no_accept"), draining("")),
+        ("drain-without-effect", draining("").replace("/24", "/24 dev eth1"), draining("")),
+        (
+            "drain-without-effect",
+            draining("") + &server_group("fwmark 1"),
+            draining("") + &server_group("10.0.0.9 80"),
+        ),
+        (
+            "drain-incomplete",
+            draining("") + &server_group("10.0.0.100 80"),
+            draining("") + &server_group("10.0.0.9 80"),
+        ),
+        (
+            "drain-incomplete",
+            draining("virtual_ipaddress_excluded {\n 10.1.0.100/24 dev eth1\n }"),
+            draining("virtual_ipaddress_excluded {\n 10.0.0.101/24\n }"),
+        ),
+        ("drain-without-routes", draining("virtual_routes {\n default via 10.0.0.254\n }"), draining("")),
+        (
+            "drain-with-role",
+            CHECK.replace("fall 2", "fall 2\n selects_role") + &draining("track_script {\n chk\n }"),
+            CHECK.to_owned() + &draining("track_script {\n chk\n }"),
         ),
         ("probe-of-own-vip", probe("http://10.0.0.100/"), probe("http://10.0.0.1/")),
         (
@@ -266,6 +290,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let elsewhere = [
         "checks-differ",
         "checksum-differs",
+        "drain-differs",
         "fencing-differs",
         "lease-differs",
         "multicast-differs",

@@ -74,6 +74,8 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let takeovers = takeover::complete(services, takeovers, &instances, &sync_groups, context);
     fast_handover::resolve(&mut instances, &sync_groups, &takeovers);
     global.model.has_fast_handover = instances.iter().any(|instance| instance.fast_handover);
+    global.model.has_drain_connections =
+        instances.iter().any(|instance| instance.drain_connections.is_some());
 
     let link_delays = links::delays(link_delays, &instances, context);
     let linkbeats = links::linkbeats(linkbeats, polled.into_iter());
@@ -93,6 +95,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         lower_prio_no_advert: _,
         higher_prio_send_advert: _,
         fast_handover: _,
+        drain_connections: _,
         owner_ignore_adverts: _,
         check_unicast_src: _,
         skip_check_adv_addr: _,

@@ -4,6 +4,7 @@ mod bfd;
 mod codes;
 mod command;
 mod common;
+mod drain;
 mod health;
 mod monitors;
 mod nodes;
@@ -23,6 +24,7 @@ pub use codes::{ConflictKind, ErrorCode, ProblemCode, ReportedFindingKind, Repor
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
+pub use drain::Drain;
 pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem};
 pub use monitors::{Check, ClientProbe, Monitors, TrackFile, TrackProcess};
@@ -34,8 +36,8 @@ pub(crate) use selector::{Selector, split_server_name};
 pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub use states::{
-    BfdState, CheckOutcome, CheckState, ClientProbeState, HistoryState, InstanceState, RealServerState,
-    ReportedServiceState, Verification, VirtualServerState,
+    BfdState, CheckOutcome, CheckState, ClientProbeState, DrainRole, HistoryState, InstanceState,
+    RealServerState, ReportedServiceState, Verification, VirtualServerState,
 };
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,

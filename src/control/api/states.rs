@@ -46,6 +46,16 @@ open_enum! {
     }
 }
 
+open_enum! {
+    /// The part that a node plays in `drain_connections`.
+    DrainRole {
+        /// The node was MASTER, and still serves its connections.
+        Draining = "draining",
+        /// The node is MASTER, and forwards the segments of its predecessor's connections.
+        Forwarding = "forwarding",
+    }
+}
+
 impl From<&track::ClientProbeState> for ClientProbeState {
     fn from(state: &track::ClientProbeState) -> Self {
         match state {

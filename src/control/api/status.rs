@@ -11,6 +11,7 @@ use vrrpd_proto::health::{Code, ObjectKind};
 
 use super::codes::{ConflictKind, ReportedObjectKind};
 use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
+use super::drain::Drain;
 use super::health::{Health, Problem};
 use super::monitors::Monitors;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
@@ -49,7 +50,7 @@ pub struct Node {
     pub instances: Vec<Instance>,
     #[serde(flatten)]
     pub monitors: Monitors,
-    /// The number of TCP connections that `reset_connections` has reset since the VRRP process started.
+    /// The number of TCP connections that `reset_connections` or `drain_connections` has reset since the VRRP process started.
     #[serde(default)]
     pub connections_reset: u64,
     /// The virtual servers in configuration order.
@@ -169,6 +170,9 @@ pub struct Instance {
     /// Why other nodes may be unable to fence this node.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "fence_fault")]
     pub fence_error: Option<Box<FenceStatus>>,
+    /// Set while the instance drains or forwards TCP connections (`drain_connections`).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain: Option<Box<Drain>>,
     /// Whether notify scripts of the instance are queued or running.
     #[serde(default, rename = "has_hooks")]
     pub has_notify_scripts: bool,

@@ -2,6 +2,7 @@
 //!
 //! Metric names and labels must not change, because users' dashboards and alerts depend on them.
 
+mod drains;
 mod exporters;
 mod exposition;
 mod health;

@@ -5,7 +5,7 @@ use vrrpd_model::config::MetricNames;
 
 use super::exposition::Exposition;
 use super::series::{InstanceView, addresses};
-use super::{exporters, health, nodes, services, vips, virtual_servers, vrrpd};
+use super::{drains, exporters, health, nodes, services, vips, virtual_servers, vrrpd};
 use crate::api::Health;
 use crate::privacy::Audience;
 use crate::state::StateCache;
@@ -20,6 +20,7 @@ pub(crate) fn render(cache: &StateCache, audience: Audience, names: &[MetricName
         vrrpd::write(&mut out, cache, &instances, &addresses);
         let verdicts = cache.vips();
         vips::write(&mut out, &instances, &verdicts);
+        drains::write(&mut out, &instances, cache.clock());
         left_out += health::write(&mut out, &cache.health(&verdicts));
         health::write_bfd_sessions(&mut out, &cache.bfd_sessions());
         services::write(&mut out, cache, audience, &instances);

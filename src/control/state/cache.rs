@@ -23,8 +23,8 @@ use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use super::verdict_problems::VerdictProblems;
 use crate::api::{
-    BfdProblem, BfdSession, Change, HistoryState, Instance, InstanceState, Selector, Takeover, Timestamp,
-    WallClock,
+    BfdProblem, BfdSession, Change, Drain, HistoryState, Instance, InstanceState, Selector, Takeover,
+    Timestamp, WallClock,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -317,6 +317,7 @@ impl StateCache {
             etcd_error: view.etcd_error(),
             waits_for_fence: view.fence(status.waits_for_fence.as_ref()),
             fence_error: view.fence(status.fence_error.as_ref()),
+            drain: status.drain.as_ref().map(|drain| Box::new(Drain::of(**drain, self.clock))),
             has_notify_scripts: status.is_notifying,
         })
     }

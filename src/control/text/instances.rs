@@ -4,6 +4,7 @@ use chrono::{DateTime, Utc};
 use vrrpd_proto::engine::Tracked;
 use vrrpd_proto::takeover::fence::describe_wait;
 
+use super::drain::describe_drain;
 use super::format::duration;
 use super::state_tones::StateTones;
 use super::style::{Style, Tone};
@@ -100,6 +101,7 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
     notes.extend(lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight)));
     notes.extend(admin::notes(instance));
+    notes.extend(instance.drain.as_deref().map(describe_drain));
     if let Some(fence) = &instance.waits_for_fence {
         notes.push(format!("waiting for {}", describe_wait(&fence.node)));
     }

@@ -3,6 +3,7 @@
 mod admin;
 mod changes;
 mod check;
+mod drain;
 pub(crate) mod format;
 pub(crate) mod instances;
 mod legacy;
@@ -22,6 +23,7 @@ mod watch;
 mod why;
 
 pub use check::{check, plugin_text};
+pub use drain::describe_drain;
 pub use format::count;
 pub use nodes::nodes;
 pub use status::table;

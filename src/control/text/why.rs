@@ -7,6 +7,7 @@ use chrono::{DateTime, Utc};
 use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
 
+use super::drain::describe_drain;
 use super::format::{cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
@@ -117,6 +118,9 @@ fn instance_details(instance: &Instance) -> Vec<String> {
     let Instance { name, priority, configured_priority, .. } = instance;
     let mut lines = Vec::new();
     lines.extend(admin::sentences(instance));
+    if let Some(drain) = &instance.drain {
+        lines.push(format!("{name} is {}", describe_drain(drain)));
+    }
     lines.extend(services::sentences(instance));
     if let Some(fence) = &instance.waits_for_fence {
         lines.push(format!("{name} is waiting for {}: {}", describe_wait(&fence.node), fence.detail));

@@ -353,6 +353,8 @@ pub(crate) enum ToVrrp {
     NodeAlerts(Vec<NodeAlertUpdate>),
     /// Tells the VRRP process to exit without any cleanup, once its replacement would miss no notification.
     Retire,
+    /// Tells a VRRP process that is stopping not to wait for its drains.
+    AbortDrains,
 }
 
 /// A message from the VRRP process to the supervisor.

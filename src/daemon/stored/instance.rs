@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use vrrpd_model::config::{
@@ -60,6 +61,8 @@ struct Fields {
     reset_connections: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     fast_handover: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    drain_connections: Option<Duration>,
     routes: Vec<Route>,
     rules: Vec<Rule>,
     dont_track_primary: bool,

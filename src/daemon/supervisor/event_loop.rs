@@ -12,7 +12,7 @@ use tracing::{error, info};
 use vrrpd_control::nodes::HandoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_host::resources::shortage;
-use vrrpd_model::config::{GlobalDefs, Model};
+use vrrpd_model::config::{DrainScope, GlobalDefs, Model};
 use vrrpd_proto::vrrp::{ResumeState, State};
 use vrrpd_sys::log::{LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Mailer, NotifyRunner};
@@ -909,19 +909,26 @@ impl<'a> Supervisor<'a> {
             && self.children.vrrp().is_running()
     }
 
-    /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
+    /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services and drains it has a fixed
+    /// timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
         let global = &self.config.global;
         let wait_for_successors = global.longest_handover_at_stop().max(GlobalDefs::MAX_VMAC_WAIT_AT_STOP);
-        let expected = wait_for_successors + NotifyRunner::longest_stop(global.child_wait_time);
-        if has_services && let Some(status) = self.stop_unless_hung(expected + self.config.longest_stop).await
+        let mut expected = wait_for_successors + NotifyRunner::longest_stop(global.child_wait_time);
+        if global.has_drain_connections {
+            expected += DrainScope::MAX_WAIT_AT_STOP;
+        }
+
+        let may_take_long = has_services || global.has_drain_connections;
+        if may_take_long
+            && let Some(status) = self.stop_unless_hung(expected + self.config.longest_stop).await
         {
             return self.children.vrrp().check_exit(status);
         }
         let on_message =
             |message| drop(record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer));
         let vrrp = self.children.vrrp_mut();
-        if has_services {
+        if may_take_long {
             vrrp.kill(on_message).await;
             false
         } else {
@@ -930,7 +937,8 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Tells the VRRP process to stop, and returns its exit status, or `None` if it hangs. Services can take minutes to
-    /// stop, so status queries are answered and the other children are supervised meanwhile.
+    /// stop, so status queries are answered and the other children are supervised meanwhile. Another termination signal
+    /// ends the wait for drains.
     ///
     /// No fixed timeout would cover a service start in progress, probes, and services that a reload has
     /// removed. The process enforces the timeout of each action itself.
@@ -941,6 +949,12 @@ impl<'a> Supervisor<'a> {
             let event = tokio::select! {
                 biased;
                 event = self.children.next() => event,
+                signal = self.signals.next() => {
+                    if matches!(signal, Signalled::Terminate | Signalled::Interrupt) {
+                        self.children.vrrp_mut().send(&ToVrrp::AbortDrains);
+                    }
+                    None
+                }
                 () = self.health.wait() => None,
                 () = tokio::time::sleep(next_check) => None,
             };

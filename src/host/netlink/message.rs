@@ -6,13 +6,14 @@ use netlink_packet_core::{
 };
 use netlink_packet_route::address::AddressMessage;
 use netlink_packet_route::link::LinkMessage;
+use netlink_packet_route::neighbour::NeighbourMessage;
 use netlink_packet_route::route::RouteMessage;
 use netlink_packet_route::rule::RuleMessage;
 
 /// Size of a netlink message header in bytes.
 pub const HEADER: usize = 16;
 
-/// An rtnetlink message about a link, address, route or rule.
+/// An rtnetlink message about a link, address, route, rule or neighbor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RouteNetlinkMessage {
     NewLink(LinkMessage),
@@ -28,6 +29,9 @@ pub enum RouteNetlinkMessage {
     NewRule(RuleMessage),
     DelRule(RuleMessage),
     GetRule(RuleMessage),
+    NewNeighbour(NeighbourMessage),
+    DelNeighbour(NeighbourMessage),
+    GetNeighbour(NeighbourMessage),
 }
 
 impl RouteNetlinkMessage {
@@ -47,6 +51,9 @@ impl RouteNetlinkMessage {
             Self::NewRule(rule) => (libc::RTM_NEWRULE, rule),
             Self::DelRule(rule) => (libc::RTM_DELRULE, rule),
             Self::GetRule(rule) => (libc::RTM_GETRULE, rule),
+            Self::NewNeighbour(neighbor) => (libc::RTM_NEWNEIGH, neighbor),
+            Self::DelNeighbour(neighbor) => (libc::RTM_DELNEIGH, neighbor),
+            Self::GetNeighbour(neighbor) => (libc::RTM_GETNEIGH, neighbor),
         }
     }
 }
@@ -68,7 +75,7 @@ impl NetlinkSerializable for RouteNetlinkMessage {
 impl NetlinkDeserializable for RouteNetlinkMessage {
     type Error = DecodeError;
 
-    /// Parses a new or deleted link, address, route or rule. The kernel sends no other types for these objects.
+    /// Parses a new or deleted link, address, route or rule, or a neighbor entry.
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         match header.message_type {
             libc::RTM_NEWLINK => parse_link(payload).map(Self::NewLink),
@@ -79,8 +86,9 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
             libc::RTM_DELROUTE => RouteMessage::parse(payload).map(Self::DelRoute),
             libc::RTM_NEWRULE => RuleMessage::parse(payload).map(Self::NewRule),
             libc::RTM_DELRULE => RuleMessage::parse(payload).map(Self::DelRule),
+            libc::RTM_NEWNEIGH => NeighbourMessage::parse(payload).map(Self::NewNeighbour),
             other => Err(DecodeError::from(format!(
-                "netlink message type {other} is not a link, address, route or rule message"
+                "netlink message type {other} is not a link, address, route, rule or neighbor message"
             ))),
         }
     }

@@ -149,10 +149,8 @@ impl<M: Message> RequestSocket<M> {
     pub fn dump(&mut self, request: &M) -> io::Result<Vec<M>> {
         let mut attempt = 1;
         loop {
-            let (entries, consistent) = match self.dump_once(request.clone()) {
-                Err(error) if is_unsupported(&error) => (Vec::new(), true),
-                other => other?,
-            };
+            let mut entries = Vec::new();
+            let consistent = self.visit(request.clone(), |entry| entries.push(entry))?;
             if consistent || attempt == DUMP_ATTEMPTS {
                 return Ok(entries);
             }
@@ -160,11 +158,22 @@ impl<M: Message> RequestSocket<M> {
         }
     }
 
-    /// Performs one netlink dump. The returned `bool` is false if the table changed while it was being read.
-    fn dump_once(&mut self, request: M) -> io::Result<(Vec<M>, bool)> {
+    /// Like [`Self::dump`], but passes each entry to `visit` instead of collecting them, and makes one attempt. Returns
+    /// false if the table changed while it was being read.
+    ///
+    /// # Errors
+    /// The kernel rejects the request.
+    pub fn visit(&mut self, request: M, visit: impl FnMut(M)) -> io::Result<bool> {
+        match self.dump_once(request, visit) {
+            Err(error) if is_unsupported(&error) => Ok(true),
+            other => other,
+        }
+    }
+
+    fn dump_once(&mut self, request: M, mut visit: impl FnMut(M)) -> io::Result<bool> {
         let sequence = self.append(request, NLM_F_DUMP);
         self.send()?;
-        let (mut entries, mut consistent) = (Vec::new(), true);
+        let mut consistent = true;
         loop {
             for message in self.receive()? {
                 if message.header.sequence_number != sequence {
@@ -172,12 +181,12 @@ impl<M: Message> RequestSocket<M> {
                 }
                 consistent &= message.header.flags & NLM_F_DUMP_INTR == 0;
                 match message.payload {
-                    NetlinkPayload::InnerMessage(entry) => entries.push(entry),
+                    NetlinkPayload::InnerMessage(entry) => visit(entry),
                     NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
                     NetlinkPayload::Done(done) if done.code < 0 => {
                         return Err(io::Error::from_raw_os_error(-done.code));
                     }
-                    NetlinkPayload::Done(_) => return Ok((entries, consistent)),
+                    NetlinkPayload::Done(_) => return Ok(consistent),
                     _ => {}
                 }
             }

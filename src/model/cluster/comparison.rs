@@ -9,7 +9,7 @@ use super::inconsistency::Inconsistency;
 use super::node_instance::{InstanceId, NodeInstance};
 use super::routers::Router;
 use super::settings::Node;
-use super::{allowed, checks, election, matching, node_wide, takeovers, tolerated};
+use super::{allowed, checks, drains, election, matching, node_wide, takeovers, tolerated};
 
 /// The virtual routers of a cluster, and the inconsistencies between its nodes.
 #[derive(Debug)]
@@ -37,6 +37,7 @@ impl<'s> Comparison<'s> {
             for router in same_vrid {
                 tolerated::compare(nodes, router, &mut found);
                 checks::compare(nodes, router, &mut found);
+                drains::compare(nodes, router, &mut found);
                 election::check_priorities(nodes, &election::ranking(router), &mut found);
             }
         }

@@ -7,6 +7,7 @@ mod checks;
 mod comparison;
 mod conflicts;
 mod contested;
+mod drains;
 mod election;
 mod groups;
 mod inconsistency;

@@ -87,6 +87,9 @@ pub struct InstanceSettings {
     /// The names of the tracked scripts, processes and files; `None` from a version that does not report them.
     #[serde(default)]
     pub(super) checks: Option<Vec<String>>,
+    /// `drain_connections`; `None` without it, as on a version that does not have the keyword.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) drain_seconds: Option<u64>,
     /// The password or the HMAC keys, as far as they are to be compared. Empty unless the caller fills it in, and never
     /// serialized.
     #[serde(skip)]
@@ -228,6 +231,7 @@ impl InstanceSettings {
             excluded: addresses(&instance.excluded),
             lease,
             checks: Some(check_names(instance)),
+            drain_seconds: instance.drain_connections.map(|time| time.as_secs()),
             secrets: Authentication::None,
         }
     }

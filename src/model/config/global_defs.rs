@@ -81,6 +81,8 @@ pub struct GlobalDefs {
     pub notify_wait: Duration,
     /// Whether any instance has `fast_handover`, for the processes that do not decode the instances.
     pub has_fast_handover: bool,
+    /// Whether any instance has `drain_connections`, for the same processes.
+    pub has_drain_connections: bool,
     /// `warn_on_notify_failure`: a failed notify script is a health problem. On by default.
     pub warn_on_notify_failure: bool,
     /// `seccomp`: restrict the system calls of the processes that parse network input. On by default.
@@ -164,6 +166,7 @@ impl Default for GlobalDefs {
             publish_script_output: false,
             notify_wait: Self::NOTIFY_WAIT,
             has_fast_handover: false,
+            has_drain_connections: false,
             warn_on_notify_failure: true,
             seccomp: true,
             metrics: Metrics::default(),

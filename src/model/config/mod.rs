@@ -9,6 +9,7 @@ mod authentication;
 mod balancing;
 mod bfd;
 mod client_probe;
+mod drain;
 mod dump_options;
 mod fence;
 mod global_defs;
@@ -38,6 +39,7 @@ pub use balancing::{
 };
 pub use bfd::BfdInstance;
 pub use client_probe::ClientProbe;
+pub use drain::{DrainObstacle, DrainScope};
 pub use dump_options::{DumpOptions, JsonVersion};
 pub use fence::{FenceAction, FenceNode, Fences};
 pub use global_defs::{

@@ -75,6 +75,10 @@ pub struct VrrpInstance {
     /// falls. It is the same for all members of a sync group, and off with a `vrrp_takeover`.
     #[serde(default)]
     pub fast_handover: bool,
+    /// `drain_connections`: for how long the TCP connections of the previous master outlast a planned move. See
+    /// [`super::DrainScope`] for the connections to which it applies.
+    #[serde(default)]
+    pub drain_connections: Option<Duration>,
     /// `virtual_routes`, in file order. They are added after the VIPs.
     pub routes: Vec<Route>,
     /// `virtual_rules`, in file order. They are added after the routes.
@@ -154,6 +158,7 @@ impl VrrpInstance {
             promote_secondaries: false,
             reset_connections: false,
             fast_handover: false,
+            drain_connections: None,
             routes: Vec::new(),
             rules: Vec::new(),
             dont_track_primary: false,

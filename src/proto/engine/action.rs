@@ -6,6 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{OwnInterface, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, Instant};
 
+use crate::drain::{DrainAction, DrainTarget};
 use crate::takeover::coordinator::EtcdQuery;
 use crate::takeover::{fence, services as takeover};
 use crate::track::{SavedCheck, ScriptAction};
@@ -33,6 +34,10 @@ pub enum Action {
     RemoveInterface(Arc<OwnInterface>),
     /// An action that the state machine of a VRRP instance or sync group has requested.
     Vrrp(InstanceId, vrrp::Action),
+    /// An action of `drain_connections` for a VRRP instance.
+    Drain(InstanceId, DrainAction),
+    /// Count the connections of the draining instances. The result comes back as [`super::Event::Drain`].
+    CountConnections(Vec<(InstanceId, Arc<DrainTarget>)>),
     /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.
     AddStatics(HeldResources),
     /// Remove the given static rules and routes, then the addresses. A missing entry is not an error.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
+use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, Instant};
 
@@ -15,6 +16,7 @@ use super::assessor::Assessor;
 use super::causes::Causes;
 use super::claims;
 use super::commands::CommandEffect;
+use super::drain_transitions::{DrainTransition, UnitHealth, drain_settings};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::host::HostState;
@@ -28,6 +30,7 @@ use super::reload::ReloadStep;
 use super::taps;
 use super::tracking::Tracking;
 use super::vmac_wait::VmacWait;
+use crate::drain::{Drains, SavedDrain};
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
@@ -45,6 +48,7 @@ type Transition = fn(&mut Election, Instant, &mut dyn Effects);
 pub(super) struct Environment<'a> {
     pub(super) now: Instant,
     pub(super) model: &'a Model,
+    pub(super) virtual_services: &'a [Service],
     pub(super) index: &'a Index,
     pub(super) host: &'a mut HostState,
     pub(super) tracking: &'a Tracking,
@@ -64,6 +68,7 @@ pub(super) struct Elections {
     impairments: Impairments,
     causes: Causes,
     vmac_wait: VmacWait,
+    drains: Drains,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -96,6 +101,14 @@ impl Elections {
         &self.impairments
     }
 
+    pub(super) fn drains(&self) -> &Drains {
+        &self.drains
+    }
+
+    pub(super) fn drains_mut(&mut self) -> &mut Drains {
+        &mut self.drains
+    }
+
     pub(super) fn masters(&self) -> Vec<Slot> {
         self.instances.slots().filter(|slot| self.instances[*slot].is_master()).collect()
     }
@@ -121,6 +134,7 @@ impl Elections {
         let instance = &mut self.instances[slot];
         let before = (instance.state(), instance.election().reported_state());
         let was_handing_over = instance.election().is_handing_over();
+        let drain = DrainTransition::begin(cx.now, id, instance);
         act(instance, &mut self.instance_actions);
         let after = (instance.state(), instance.election().reported_state());
         self.is_timer_only &= self.instance_actions.is_empty() && after == before;
@@ -150,8 +164,25 @@ impl Elections {
             self.causes.record_faults(id, &self.instances[slot].election().conditions().faults);
         }
         cx.operator.commands_mut().touch(id);
+
+        let mut after_vips = Vec::new();
+        if let Some(drain) = drain.filter(|_| after.0 != before.0) {
+            let unit = self.unit_health(slot);
+            after_vips =
+                drain.finish(&self.instances[slot], &self.instance_actions, unit, &mut self.drains, cx);
+        }
         self.forward_actions(id, cx);
+        cx.out.append(&mut after_vips);
         self.instances.reschedule(slot);
+    }
+
+    fn unit_health(&self, slot: Slot) -> UnitHealth {
+        let mut health = UnitHealth::default();
+        for member in self.groups.unit(slot) {
+            let has_penalty = self.impairments.penalties(self.instances.id(member)).next().is_some();
+            health.add(self.instances[member].election(), has_penalty);
+        }
+        health
     }
 
     /// Like [`Self::run_instance`], for the instance's election.
@@ -350,7 +381,16 @@ impl Elections {
         let now = cx.now;
         self.is_timer_only = true;
         let Ok(vrid) = vrid(datagram.payload) else { return true };
-        match self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces()) {
+        let recipient = self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces());
+        if let Recipient::Slot(slot) = recipient
+            && self.drains.awaits_successor(self.instances.id(slot))
+            && self.instances[slot].is_advert_of_master(now, datagram)
+        {
+            self.drains.record_successor(now, self.instances.id(slot));
+            self.is_timer_only = false;
+        }
+
+        match recipient {
             Recipient::Slot(slot) if self.vmac_wait.includes(slot) => {
                 if self.instances[slot].is_advert_of_master(now, datagram) {
                     self.vmac_wait.record_successor(slot);
@@ -754,6 +794,18 @@ impl Elections {
         self.groups.notify_start(first, &self.instances, cx.out);
     }
 
+    /// Continues the drains of a previous VRRP process, after the instances have started.
+    pub(super) fn resume_drains(&mut self, saved: &[SavedDrain], cx: &mut Environment<'_>) {
+        if saved.is_empty() {
+            return;
+        }
+        for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
+            if let Some(settings) = drain_settings(id, instance, &self.drains, cx) {
+                self.drains.resume(cx.now, settings, instance.is_master(), saved, cx.out);
+            }
+        }
+    }
+
     fn start_instance(&mut self, slot: Slot, previous: Option<&ResumeState>, cx: &mut Environment<'_>) {
         let now = cx.now;
         let conditions = self.assess_new_settings(slot, cx);
@@ -779,8 +831,13 @@ impl Elections {
         match step {
             ReloadStep::Stop(removed) => {
                 let Removed { id, mut instance, listen } = *removed;
+                let settings =
+                    drain_settings(id, &instance, &self.drains, cx).filter(|_| instance.is_master());
                 instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
+                let mut after_vips = settings.map(|one| self.drains.reset(&one, cx.out)).unwrap_or_default();
                 self.forward_actions(id, cx);
+                cx.out.append(&mut after_vips);
+                self.drains.cancel(id, cx.out);
 
                 self.impairments.remove(id);
                 self.causes.remove(id);
@@ -846,6 +903,11 @@ impl Elections {
         let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
         let path = conditions.path.clone();
         self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
+        let id = self.instances.id(slot);
+        if self.drains.has_entry(id) && drain_settings(id, &self.instances[slot], &self.drains, cx).is_none()
+        {
+            self.drains.cancel(id, cx.out);
+        }
         // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
         self.instances.update_socket(slot, path.as_ref(), cx.out);
         if is_resized {
@@ -858,6 +920,7 @@ impl Elections {
     pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
         let now = cx.now;
         let first = cx.out.len();
+        self.drains.begin_stop(now);
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
             let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
@@ -879,12 +942,14 @@ impl Elections {
 
     /// Returns when to call [`Self::continue_stop`].
     pub(super) fn stop_deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[self.instances.deadline(), self.vmac_wait.deadline()])
+        Instant::earliest(&[self.instances.deadline(), self.vmac_wait.deadline(), self.drains.deadline()])
     }
 
-    /// Whether the shutdown waits for no more successors.
+    /// Whether the shutdown waits for no more successors and drains.
     pub(super) fn has_stopped(&self) -> bool {
-        self.vmac_wait.deadline().is_none() && !self.instances.iter().any(Instance::is_master)
+        self.vmac_wait.deadline().is_none()
+            && self.drains.draining_vips().next().is_none()
+            && !self.instances.iter().any(Instance::is_master)
     }
 
     /// Stops the masters whose handover has ended, each with its sync group, and runs the remaining timers.
@@ -911,6 +976,7 @@ impl Elections {
         }
         cx.out[first..].sort_by_key(shutdown_order);
         self.run_timers(cx);
+        self.drains.due(now, cx.out);
     }
 }
 
@@ -926,6 +992,7 @@ fn shutdown_order(action: &Action) -> (u8, Option<Reverse<InstanceId>>) {
     match action {
         Action::Vrrp(_, vrrp::Action::Notify(_)) => (2, None),
         Action::Vrrp(id, action) if !matches!(action, vrrp::Action::Send(_)) => (1, Some(Reverse(*id))),
+        Action::Drain(id, _) => (1, Some(Reverse(*id))),
         _ => (0, None),
     }
 }

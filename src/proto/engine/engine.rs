@@ -173,6 +173,7 @@ impl Engine {
             instances: self.elections.instances(),
             groups: self.elections.groups(),
             impairments: self.elections.impairments(),
+            drains: self.elections.drains(),
             operator: &self.operator,
             takeovers: &self.takeovers,
             unix_at_zero: self.unix_at_zero,
@@ -327,6 +328,7 @@ impl Engine {
                 self.host.set_balancer(status);
                 self.reassess_all(now, self.elections.instances().slots(), out);
             }
+            Event::Drain(event) => self.elections.drains_mut().handle(now, event, out),
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, command, out),
             Event::ClearCounters => {
@@ -359,6 +361,7 @@ impl Engine {
             self.tracking.deadline(),
             self.elections.pacing_mut().deadline(),
             self.is_reloading().then_some(now),
+            self.elections.drains().deadline(),
             self.operator.deadline(),
             self.takeovers.deadline(),
         ]);
@@ -382,6 +385,7 @@ impl Engine {
         // This follows the instance timers, so that a stalled master has noticed its stall and does not
         // announce.
         self.elections.send_paced_announcements(now, out);
+        self.elections.drains_mut().due(now, out);
         for _ in 0..CheckQueue::BATCH {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
@@ -401,8 +405,11 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Elections, &mut Environment<'_>) -> T,
     ) -> T {
-        let Self { elections, model, index, host, tracking, operator, takeovers, .. } = self;
-        act(elections, &mut Environment { now, model, index, host, tracking, operator, takeovers, out })
+        let Self { elections, model, virtual_services, index, host, tracking, operator, takeovers, .. } =
+            self;
+        let mut cx =
+            Environment { now, model, virtual_services, index, host, tracking, operator, takeovers, out };
+        act(elections, &mut cx)
     }
 
     fn run_instance(
@@ -472,6 +479,7 @@ impl Engine {
             left_running,
             takeovers,
             leases,
+            drains,
             is_stopping,
         } = resume;
         self.restore_admin_states(admin_states);
@@ -507,6 +515,7 @@ impl Engine {
             }
         }
         self.with_elections(now, out, |all, cx| all.start(&previous, cx));
+        self.with_elections(now, out, |all, cx| all.resume_drains(drains, cx));
         self.takeovers.finish_start();
     }
 
@@ -553,7 +562,7 @@ impl Engine {
         self.finish_stop(out);
     }
 
-    /// Passes an event to the masters that are waiting for their successors.
+    /// Passes an event to the masters that are waiting for their successors, and to the drains.
     fn continue_stop(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
         if self.is_finished() {
             return;
@@ -568,6 +577,10 @@ impl Engine {
             }
             Event::Due => {
                 self.with_elections(now, out, Elections::continue_stop);
+                self.finish_stop(out);
+            }
+            Event::Drain(event) => {
+                self.elections.drains_mut().handle(now, event, out);
                 self.finish_stop(out);
             }
             _ => {}

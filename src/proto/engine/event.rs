@@ -11,6 +11,7 @@ use vrrpd_model::units::IfIndex;
 
 use super::{Listen, OperatorCommand, Resume, ScriptId};
 use crate::bfd;
+use crate::drain::DrainEvent;
 use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::lease;
 use crate::takeover::services::{CallId, CallResult};
@@ -95,6 +96,8 @@ pub enum Event<'a> {
     Clock(Duration),
     /// Reports which virtual servers IPVS provides. An instance must not hold the VIP of one that is missing.
     Ipvs(IpvsStatus),
+    /// A result or a request that concerns `drain_connections`.
+    Drain(DrainEvent),
     /// Reload: switch to the given configuration.
     Reload(Box<Model>),
     /// An operator command. [`super::Engine::take_replies`] returns the reply.

@@ -10,6 +10,7 @@ mod causes;
 mod check_queue;
 mod claims;
 mod commands;
+mod drain_transitions;
 mod elections;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vrrpd_model::config::VrrpScript;
 
 use super::{AdminOverride, InstanceRef, SavedLease, SavedTakeover, Unmanaged};
+use crate::drain::SavedDrain;
 use crate::takeover::services::Condition;
 use crate::track::SavedCheck;
 use crate::vrrp::{ResumeState, State};
@@ -31,6 +32,8 @@ pub struct Resume {
     pub left_running: Vec<(String, u64)>,
     pub takeovers: Vec<SavedTakeover>,
     pub leases: Vec<SavedLease>,
+    /// The drains that the kernel still has. [`super::EngineView::save`] leaves this empty.
+    pub drains: Vec<SavedDrain>,
     /// The previous VRRP process died during a shutdown, so no service may be started.
     pub is_stopping: bool,
 }

@@ -13,6 +13,7 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 use super::assess::Tracked;
 use super::commands::AdminOverride;
 use super::takeover_status::TakeoverStatus;
+use crate::drain::DrainStatus;
 use crate::takeover::coordinator::TakeoverEntry;
 use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
@@ -105,6 +106,8 @@ pub struct InstanceStatus {
     pub group_master: Option<IpAddr>,
     /// The state of the instance's `client_probe`. Set by the engine's caller, because it never affects an election.
     pub client_probe: Option<Box<ClientProbeStatus>>,
+    /// Set while the instance drains or forwards TCP connections.
+    pub drain: Option<Box<DrainStatus>>,
 }
 
 impl Deref for InstanceSnapshot {
@@ -148,6 +151,7 @@ impl InstanceStatus {
             adverts: Adverts::Unknown,
             group_master: None,
             client_probe: None,
+            drain: None,
         }
     }
 

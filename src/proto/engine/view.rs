@@ -22,6 +22,7 @@ use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::takeover_status::TakeoverStatus;
 use super::taps::{self, Tap};
 use super::tracking::Tracking;
+use crate::drain::Drains;
 use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
@@ -35,7 +36,7 @@ pub(super) enum Stage {
     /// The engine collects interfaces, addresses and tracked values. No instance has started yet.
     Gathering,
     Running,
-    /// The shutdown waits for the successors of the masters that have `fast_handover` or a VMAC.
+    /// The shutdown waits for the successors of the masters that have `fast_handover` or a VMAC, and for drains.
     HandingOver,
     Stopped,
 }
@@ -51,6 +52,7 @@ pub struct EngineView<'a> {
     pub(super) instances: &'a Instances,
     pub(super) groups: &'a SyncGroups,
     pub(super) impairments: &'a Impairments,
+    pub(super) drains: &'a Drains,
     pub(super) operator: &'a Operator,
     pub(super) takeovers: &'a Coordinator,
     pub(super) unix_at_zero: Duration,
@@ -89,6 +91,11 @@ impl<'a> EngineView<'a> {
     pub fn held_addresses(self) -> impl Iterator<Item = &'a InterfaceAddress> {
         let vips = self.instances.iter().flat_map(|instance| instance.vips().held());
         vips.chain(&*self.host.statics().held().addresses)
+    }
+
+    /// Returns the VIPs that are on `lo`, because their instances are draining.
+    pub fn draining_vips(self) -> impl Iterator<Item = IpAddr> {
+        self.drains.draining_vips()
     }
 
     /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.
@@ -224,7 +231,8 @@ impl<'a> EngineView<'a> {
             self.instances.since(slot),
             self.operator.admin().get(id),
         );
-        InstanceStatus { penalties: self.impairments.penalties(id).cloned().collect(), ..status }
+        let penalties = self.impairments.penalties(id).cloned().collect();
+        InstanceStatus { penalties, drain: self.drains.status(id).map(Box::new), ..status }
     }
 
     /// Returns the name and last known state of every service.
@@ -287,6 +295,7 @@ impl<'a> EngineView<'a> {
             left_running: self.left_running().map(|(name, service)| (name.to_owned(), service)).collect(),
             takeovers: self.saved_takeovers().unwrap_or_default(),
             leases: self.leases().collect(),
+            drains: Vec::new(),
             is_stopping: self.takeovers.is_shutting_down(),
         }
     }

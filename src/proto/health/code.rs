@@ -42,6 +42,7 @@ pub enum Code {
     ConfigMismatch,
     VipMissing,
     ResetUnavailable,
+    DrainUnavailable,
     Maintenance,
     SwitchoverHold,
     EtcdUnavailable,
@@ -106,6 +107,7 @@ impl Code {
         Self::VipBlocked,
         Self::SysctlFailed,
         Self::ResetUnavailable,
+        Self::DrainUnavailable,
         Self::NotifyFailed,
         Self::Maintenance,
         Self::SwitchoverHold,
@@ -303,8 +305,15 @@ impl Code {
                 "reset_unavailable",
                 Warning,
                 "TCP connections cannot be reset",
-                "Use a kernel with `CONFIG_INET_DIAG_DESTROY`, or remove `reset_connections`. Failover is not \
-                 affected.",
+                "Use a kernel with `CONFIG_INET_DIAG_DESTROY`, or remove `reset_connections` and \
+                 `drain_connections`. Failover is not affected.",
+            ),
+            Self::DrainUnavailable => (
+                "drain_unavailable",
+                Warning,
+                "TCP connections cannot be drained",
+                "Use a kernel with `CONFIG_NF_TABLES_NETDEV` and `CONFIG_NFT_FWD_NETDEV`, or remove \
+                 `drain_connections` on all nodes. Failover is not affected.",
             ),
             Self::NotifyFailed => (
                 "notify_failed",

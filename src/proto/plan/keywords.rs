@@ -89,7 +89,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         announce: "garp_*", skip_check_adv_addr: "skip_check_adv_addr", lower_prio_no_advert: "lower_prio_no_advert",
         higher_prio_send_advert: "higher_prio_send_advert", owner_ignore_adverts: "owner_ignore_adverts",
         timer_expired_backup: "timer_expired_backup", strict: "strict_mode", accept: "accept",
-        fast_handover: "fast_handover",
+        fast_handover: "fast_handover", drain_connections: "drain_connections",
         receive_buffer: "kernel_rx_buf_size", addresses: "virtual_ipaddress", repeated: "virtual_ipaddress",
         excluded: "virtual_ipaddress_excluded"
     } except {
@@ -204,7 +204,7 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
         metrics: "metrics", nodes: "nodes", message_bus: "D-Bus settings",
         notify_wait: "notify_wait", warn_on_notify_failure: "warn_on_notify_failure"
-    } except { place, startup_delay, has_fast_handover, mail, snmp });
+    } except { place, startup_delay, has_fast_handover, has_drain_connections, mail, snmp });
     join([], [global, mail_and_snmp(&old.global, &new.global), top_level].concat())
 }
 

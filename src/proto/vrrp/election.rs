@@ -294,6 +294,7 @@ impl Election {
         let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
         backup.lower_master = Some(peer);
         backup.lower_master_until = Some(since + timeout);
+        backup.lower_master_silent_at = since + advert.interval.duration() * 2;
         backup.silent_since = None;
         // A backup that waits for this master's lease may extend its timer again after each advert.
         backup.is_extended &= self.preempted_master().is_none();
@@ -1401,6 +1402,16 @@ impl Election {
     pub fn active_master(&self) -> Option<Peer> {
         let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
         self.master().or_else(|| self.preempted_master())
+    }
+
+    /// Returns the router from which a backup would take over now, if that has resigned or is still advertising.
+    pub fn predecessor(&self, now: Instant) -> Option<IpAddr> {
+        let Phase::Backup(backup) = self.phase else { return None };
+        let preempted = match self.switchover_role {
+            SwitchoverRole::Reclaiming => self.master,
+            _ => backup.live_lower_master().filter(|_| now < backup.lower_master_silent_at),
+        };
+        preempted.map(|peer| peer.address).or(backup.released_by)
     }
 
     /// Returns the priority of the last master that the instance accepted, even if that master is gone.

@@ -42,6 +42,8 @@ pub(super) struct Backup {
     pub(super) lower_master: Option<Peer>,
     /// When this backup considers a lower-priority master dead, unless another advert arrives from it.
     pub(super) lower_master_until: Option<Instant>,
+    /// When the lower-priority master has missed two adverts, and may no longer be able to serve its connections.
+    pub(super) lower_master_silent_at: Instant,
 }
 
 impl Backup {
@@ -56,6 +58,7 @@ impl Backup {
             is_extended: false,
             lower_master: None,
             lower_master_until: None,
+            lower_master_silent_at: since,
         }
     }
 

@@ -15,6 +15,8 @@ pub enum SwitchoverRole {
     /// The VIPs are moving to a peer.
     Leaving {
         is_maintenance: bool,
+        /// The command has `--release`.
+        is_release: bool,
         /// The instance does not yield to a peer with one of these priorities.
         refuses: DegradedPriorities,
     },

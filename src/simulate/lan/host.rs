@@ -9,6 +9,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Model, OwnInterface, OwnKind, Prefix, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
+use vrrpd_proto::drain::ConnectionCount;
 use vrrpd_proto::engine::{
     AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Listen, ListenTo, OperatorReply,
     Resume, ScriptId, Unmanaged,
@@ -25,6 +26,7 @@ use super::frame::{Frame, FrameKind};
 use super::saved::SavedServices;
 use super::services::Services;
 use super::switch::Station;
+use super::tcp::Tcp;
 use super::{Error, HostState, Packet};
 
 /// Index of a host's first interface. On a real host, 1 is the loopback interface.
@@ -81,6 +83,8 @@ pub(super) enum Input {
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
     /// An etcd response for the VRRP process with this generation number.
     EtcdResponse(u32, QueryReply),
+    /// The connections of the draining instances have been counted.
+    Counted(Vec<ConnectionCount>),
 }
 
 /// A VIP or static address in the simulated kernel.
@@ -113,6 +117,7 @@ pub struct Host {
     pub(super) held: BTreeMap<(IpAddr, IfIndex), HeldAddress>,
     pub(super) routing: Vec<Routing>,
     pub(super) blocked: BTreeSet<IpAddr>,
+    pub(super) tcp: Tcp,
     pub(super) listens: Vec<Listen>,
     /// Packets that arrived while the daemon was paused, with their arrival times.
     pub(super) packets: VecDeque<(Instant, Listen, Rc<Packet>)>,
@@ -262,6 +267,11 @@ impl Host {
     /// Returns the addresses whose packets the firewall drops.
     pub fn blocked(&self) -> &BTreeSet<IpAddr> {
         &self.blocked
+    }
+
+    /// Whether the host has a VIP on `lo` or a rule for `drain_connections`.
+    pub fn has_drain_state(&self) -> bool {
+        self.tcp.has_drain_state()
     }
 
     /// Returns the open VRRP sockets.

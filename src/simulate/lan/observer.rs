@@ -56,6 +56,8 @@ pub enum Cause<'a> {
     },
     /// A packet was captured ahead of the simulated host's firewall.
     Tapped,
+    /// The TCP connections of a drain have been counted.
+    Counted,
     /// An interface was added or changed.
     Link(&'a Link),
     LinkGone,

@@ -12,6 +12,7 @@ use std::time::Duration;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{self, Arrival, SessionAction, SessionUpdate, Sessions};
+use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{Action, Engine, Event, Listen};
 use vrrpd_proto::track::{Outcome, RunResult};
 
@@ -23,8 +24,10 @@ use super::neighbors::NeighborTraffic;
 use super::network::Flow;
 use super::notify_scripts::NotifyScripts;
 use super::queue::{Queue, Scheduled};
+use super::segments::SegmentPath;
 use super::settle_time::longest_wait;
 use super::switch::Switch;
+use super::tcp::{Connection, SegmentOutcome};
 use super::{
     AgentBehavior, Cause, Client, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random,
     ScriptBehavior, Step,
@@ -55,6 +58,8 @@ pub struct Lan<W> {
     hosts: Vec<Host>,
     switch: Switch,
     clients: Clients,
+    /// The number of TCP connections that clients have opened.
+    connections_opened: u64,
     notify_scripts: NotifyScripts,
     now: Instant,
     /// When a VRRP state or an address last changed, or a fault was last injected.
@@ -109,6 +114,7 @@ impl<W: Observer> Lan<W> {
             hosts,
             switch: Switch::default(),
             clients: Clients::default(),
+            connections_opened: 0,
             notify_scripts: NotifyScripts::default(),
             now: START_TIME,
             changed: START_TIME,
@@ -152,6 +158,29 @@ impl<W: Observer> Lan<W> {
     /// Makes the client of `vip` resolve it now, as a client without a neighbor cache entry does.
     pub fn resolve(&mut self, vip: IpAddr) {
         self.neighbor_traffic().resolve(vip);
+    }
+
+    /// Makes the client of `vip` open a TCP connection. Returns `None` if no host accepts it.
+    pub fn connect(&mut self, vip: IpAddr) -> Option<Connection> {
+        let host = self.segment_path(vip).acceptor(vip)?;
+        self.connections_opened += 1;
+        let connection = Connection { vip, number: self.connections_opened, host };
+        self.hosts[host].tcp.accept(connection);
+        Some(connection)
+    }
+
+    /// Returns what would happen to a segment that the client sends now.
+    pub fn segment_outcome(&self, connection: Connection) -> SegmentOutcome {
+        self.segment_path(connection.vip).outcome(connection)
+    }
+
+    pub fn disconnect(&mut self, connection: Connection) {
+        self.hosts[connection.host].tcp.close(connection);
+    }
+
+    fn segment_path(&self, vip: IpAddr) -> SegmentPath<'_> {
+        let neighbor = self.clients.get(vip).and_then(Client::neighbor);
+        SegmentPath { now: self.now, switch: &self.switch, hosts: &self.hosts, neighbor }
     }
 
     fn neighbor_traffic(&mut self) -> NeighborTraffic<'_> {
@@ -328,6 +357,9 @@ impl<W: Observer> Lan<W> {
                 self.dispatch(host, Cause::Tapped, Event::Tapped(interface, packet.datagram(Duration::ZERO)))
             }
             Input::File(path, value) => self.dispatch(host, Cause::File, Event::File { path, value }),
+            Input::Counted(counts) => {
+                self.dispatch(host, Cause::Counted, Event::Drain(DrainEvent::Counted(counts)))
+            }
             // Results for an earlier VRRP process are discarded.
             Input::CheckEnded(worker, ..)
             | Input::AgentEnded(worker, ..)

@@ -239,7 +239,7 @@ fn member(range: &MarkedRange, family: Family) -> Member {
         [address, &port.to_be_bytes(), &[0; 2]].concat()
     };
     let (first, last) = (key(range.addresses.0, range.ports.0), key(range.addresses.1, range.ports.1));
-    Member { key: first, last: Some(last), value: Some(range.mark.to_ne_bytes().to_vec()) }
+    Member { key: first, last: Some(last), value: Some(range.mark.to_ne_bytes().to_vec()), timeout: None }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod announce;
 mod client;
 mod commands;
 mod configurations;
+mod drain;
 mod fast_handover;
 mod faults;
 mod fence_reboots;

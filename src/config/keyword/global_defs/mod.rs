@@ -8,7 +8,7 @@ mod value;
 
 use std::time::Duration;
 
-use vrrpd_model::config::{ControlGroup, JsonVersion, Scheduling};
+use vrrpd_model::config::{ControlGroup, DrainScope, JsonVersion, Scheduling};
 use vrrpd_model::units::Version;
 
 use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_table};
@@ -330,6 +330,10 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             .bare_is_error(),
         Row::boolean("warn_on_notify_failure", |g, yes| g.model.warn_on_notify_failure = yes),
         Row::boolean("fast_handover", |g, yes| g.fast_handover = yes),
+        Row::words("drain_connections", "<1-3600>", |g, l| {
+            g.drain_connections = Some(Duration::from_secs(l.number(1, DrainScope::MAX_SECONDS)?));
+            Ok(())
+        }),
         Row::boolean("seccomp", |g, yes| g.model.seccomp = yes),
         Row::script("notify_alert", ScriptKind::Alert, |g, script| {
             remember(g, "notify_alert", script.clone());

@@ -2,12 +2,14 @@
 //! it.
 
 use std::fmt::Display;
+use std::io;
 
 use nix::net::if_::if_nametoindex;
 use tracing::{error, warn};
 use vrrpd_model::config::{FirewallTable, Model, OwnInterface, Route, Rule, VirtualAddress};
 use vrrpd_model::units::{IfIndex, IfName};
 use vrrpd_proto::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
+use vrrpd_sys::kernel::drain::{self, loopback};
 use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
 
 /// The addresses, routes, rules and firewall table that a configuration adds to the kernel.
@@ -118,6 +120,27 @@ pub(crate) fn remove_interfaces(
         own_interfaces.demote_secondaries(name);
     }
     own_interfaces.changed_settings().unwrap_or(changed)
+}
+
+/// Removes the rules, the VIPs on `lo` and the sysctls of the drains of `model`. Returns the entries of `changed` that
+/// were not restored.
+pub(crate) fn remove_drains(model: &Model, changed: &[ChangedSetting]) -> Vec<ChangedSetting> {
+    let remove = || -> io::Result<Option<Vec<ChangedSetting>>> {
+        loopback::remove(|_| true)?;
+        drain::remove_table(&model.global.firewall)?;
+        let mut own_interfaces = OwnInterfaces::new(changed.to_vec())?;
+        own_interfaces.stop_hiding_loopback();
+        Ok(own_interfaces.changed_settings())
+    };
+
+    if model.instances.iter().any(|instance| instance.drain_connections.is_some()) {
+        match remove() {
+            Ok(Some(remaining)) => return remaining,
+            Ok(None) => {}
+            Err(error) => warn!("cannot end a drain; check `ip address show dev lo`: {error}"),
+        }
+    }
+    changed.to_vec()
 }
 
 /// Returns the VMAC and ipvlan interfaces that `model` has and `successor` does not.

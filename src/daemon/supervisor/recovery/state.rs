@@ -10,7 +10,7 @@ use vrrpd_model::config::{InstanceKey, Model, Test, VrrpInstance};
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 use vrrpd_sys::kernel::{self, ChangedSetting, LocalIgmp};
 
-use super::cleanup::{KernelEntries, remove_interfaces};
+use super::cleanup::{KernelEntries, remove_drains, remove_interfaces};
 use super::inventory::Inventory;
 use super::predecessor::{Predecessor, may_withhold, resume_state};
 use crate::daemon::ipc::split_model::SplitModel;
@@ -206,6 +206,7 @@ impl Recovery {
     pub(crate) fn remove_all(&mut self, models: &[Model]) {
         for model in models {
             KernelEntries::all_of(model).remove();
+            self.settings = remove_drains(model, &self.settings);
             self.settings = remove_interfaces(model, None, &self.settings);
         }
         self.states.clear_instances();

@@ -3,7 +3,7 @@
 //!
 //! The jobs of one instance run in order. Between two slices the event loop handles packets and timers, and
 //! other instances get a turn (`round_robin`). Addresses are announced as soon as they are added. An instance
-//! with `no_accept` waits for its firewall rules without blocking the other instances.
+//! that needs firewall rules before its VIPs waits for them without blocking the other instances.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -11,13 +11,15 @@ use std::sync::Arc;
 
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::DrainAction;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{
     Action, Announcement, HeldResources, InterfaceAddress, Notice, Routing, Transmission,
 };
 use vrrpd_sys::kernel::{FirewallTicket, OwnerId};
 
-use super::job::{Batches, FirstRound, Job, Released, Slice, Step, Work};
+use super::drains::DrainStep;
+use super::job::{Batches, CHANGES_PER_SLICE, FirstRound, Job, Released, Slice, Step, Work};
 use super::round_robin::RoundRobin;
 
 /// Capacity, in jobs, to which the job queue shrinks when it becomes empty.
@@ -85,6 +87,30 @@ impl Backlog {
 
         self.enqueue(Some(id), work);
         None
+    }
+
+    /// Queues the steps of a drain action.
+    pub(super) fn push_drain(&mut self, id: InstanceId, action: DrainAction) {
+        let mut push = |step| self.enqueue(Some(id), Work::Single(Slice::Drain(id, step)));
+        match action {
+            DrainAction::Forward { target, to, until } => {
+                push(DrainStep::SortSegments { target, to: Some(to), until });
+            }
+            DrainAction::Keep { target, until } => {
+                for vips in target.vips().chunks(CHANGES_PER_SLICE) {
+                    push(DrainStep::AddToLoopback { vips: vips.to_vec(), until });
+                }
+                push(DrainStep::SortSegments { target, to: None, until });
+            }
+            DrainAction::RemoveFromLoopback(target) => {
+                for vips in target.vips().chunks(CHANGES_PER_SLICE) {
+                    push(DrainStep::RemoveFromLoopback(vips.to_vec()));
+                }
+            }
+            DrainAction::RemoveRules => push(DrainStep::StopSortingSegments),
+            // Resets run ahead of the queue.
+            DrainAction::Reset(_) => {}
+        }
     }
 
     pub(super) fn push_notice(&mut self, id: InstanceId, notice: Notice) {

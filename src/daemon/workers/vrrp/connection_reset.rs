@@ -1,15 +1,17 @@
 //! `reset_connections`: resets the TCP connections on a VIP before it is removed, so that clients reconnect at once.
+//! `drain_connections` does the same for the connections that it does not drain.
 //!
 //! A firewall rule first stops new connections to the VIP. The reset then runs in steps between adverts, ahead of the queued
 //! address and route changes. The priority 0 advert has been sent by then, so the next MASTER does not wait for it.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 use tracing::{info, warn};
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_proto::drain::DrainTarget;
 use vrrpd_proto::engine::Engine;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_proto::vrrp::InterfaceAddress;
@@ -27,6 +29,8 @@ pub(super) struct ConnectionReset {
     enabled: FxHashSet<IpAddr>,
     /// The VIPs that wait for the next pass. A pass visits every socket of the host, so instances share it.
     waiting: Vec<(IfIndex, IpAddr)>,
+    /// The ports of those VIPs whose connections are left to IPVS.
+    excepted: Vec<SocketAddr>,
     pass: Option<Pass>,
     /// Whether the firewall drops TCP packets to any VIP.
     is_dropping: bool,
@@ -60,7 +64,8 @@ impl ConnectionReset {
             self.enabled.remove(&vip);
         }
         self.enabled.extend(vips(true));
-        match vips(true).next().map(|_| TcpReset::check_support()) {
+        let is_needed = model.instances.iter().any(|instance| may_reset(instance));
+        match is_needed.then(TcpReset::check_support) {
             Some(Err(error)) => self.record_failure(now, error),
             Some(Ok(())) | None => self.failure = None,
         }
@@ -68,10 +73,22 @@ impl ConnectionReset {
 
     /// Schedules the reset for those of `vips` that have `reset_connections`.
     pub(super) fn push(&mut self, vips: &[InterfaceAddress]) {
-        if self.delay < TIME_LIMIT && !matches!(self.failure, Some((_, TcpResetError::Unsupported))) {
+        if self.accepts_requests() {
             let vips = vips.iter().map(InterfaceAddress::key);
             self.waiting.extend(vips.filter(|(_, address)| self.enabled.contains(address)));
         }
+    }
+
+    /// Schedules the reset of the connections that `drain_connections` covers.
+    pub(super) fn push_drained(&mut self, target: &DrainTarget) {
+        if self.accepts_requests() {
+            self.waiting.extend(target.vips().iter().map(|vip| (target.interface(), *vip)));
+            self.excepted.extend(target.balanced());
+        }
+    }
+
+    fn accepts_requests(&self) -> bool {
+        self.delay < TIME_LIMIT && !matches!(self.failure, Some((_, TcpResetError::Unsupported)))
     }
 
     /// Whether queued changes must wait, because a reset reaches the client only while the VIP and its routes exist.
@@ -123,7 +140,7 @@ impl ConnectionReset {
 
     pub(super) fn problem(&self, model: &Model) -> Option<Problem> {
         let (since, error) = self.failure.as_ref()?;
-        let instances = model.instances.iter().filter(|instance| instance.reset_connections);
+        let instances = model.instances.iter().filter(|instance| may_reset(instance));
         let cause = format!("The VRRP process cannot reset TCP connections: {error}");
         let problem = Problem::new(Code::ResetUnavailable, ObjectKind::Process, "vrrp", *since, cause);
         Some(problem.affecting(instances.map(|instance| &instance.name)))
@@ -154,8 +171,12 @@ impl ConnectionReset {
         let held: FxHashSet<_> = engine.view().held_addresses().map(InterfaceAddress::key).collect();
         let mut leaving = std::mem::take(&mut self.waiting);
         leaving.retain(|vip| !held.contains(vip));
+        let draining: FxHashSet<IpAddr> = engine.view().draining_vips().collect();
+        leaving.retain(|(_, address)| !draining.contains(address));
+
+        let excepted = std::mem::take(&mut self.excepted);
         if !leaving.is_empty() {
-            let sockets = TcpReset::new(&leaving)?;
+            let sockets = TcpReset::new(&leaving)?.except(excepted);
             let rule = firewall.drop_tcp_to(leaving.iter().map(|(_, address)| *address).collect());
             self.is_dropping = true;
             self.pass = Some(Pass { sockets, rule, rule_timeout: now + FIREWALL_TIMEOUT });
@@ -166,6 +187,7 @@ impl ConnectionReset {
     fn cancel(&mut self) {
         self.pass = None;
         self.waiting.clear();
+        self.excepted.clear();
     }
 
     fn log_count(&mut self) {
@@ -177,8 +199,12 @@ impl ConnectionReset {
 
     fn record_failure(&mut self, now: Instant, error: TcpResetError) {
         if self.failure.is_none() {
-            warn!("`reset_connections` has no effect: {error}; failover is not affected");
+            warn!("cannot reset TCP connections: {error}; failover is not affected");
             self.failure = Some((now, error));
         }
     }
+}
+
+fn may_reset(instance: &VrrpInstance) -> bool {
+    instance.reset_connections || instance.drain_connections.is_some()
 }

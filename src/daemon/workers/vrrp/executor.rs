@@ -7,6 +7,7 @@ use std::time::Duration;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
+use vrrpd_proto::drain::{DrainAction, NextHop};
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen, blocked_vips};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
@@ -22,6 +23,7 @@ use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions}
 
 use super::backlog::Backlog;
 use super::connection_reset::ConnectionReset;
+use super::drains::{self, DrainExecutor};
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
 use super::job::Slice;
@@ -34,6 +36,8 @@ use crate::daemon::process::supervised::sleep_until;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a VIP waits for the rules of `drain_connections`. They usually take a few milliseconds.
+const FORWARDING_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a shutdown waits for FIFO readers to accept the last lines.
 pub(super) const FIFO_TIMEOUT: Duration = Duration::from_secs(1);
 /// Minimum interval between log messages about an interface or a receive socket that cannot be created.
@@ -44,6 +48,7 @@ pub(super) struct Executor {
     backlog: Backlog,
     addresses: Addresses,
     resets: ConnectionReset,
+    drains: DrainExecutor,
     own_interfaces: OwnInterfaces,
     routing: RoutingTables,
     firewall: Firewall,
@@ -95,6 +100,7 @@ impl Executor {
             backlog: Backlog::default(),
             addresses,
             resets: ConnectionReset::default(),
+            drains: DrainExecutor::default(),
             own_interfaces: OwnInterfaces::new(changed).context("open a netlink socket for interfaces")?,
             routing: RoutingTables::new().context("open a netlink socket for routes")?,
             firewall: Firewall::new(model.global.firewall.clone()),
@@ -143,6 +149,7 @@ impl Executor {
         self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
         self.watch_routing(model);
         self.resets.configure(kernel::now(), model);
+        self.drains.configure(model, &mut self.firewall);
         if model.global.has_fast_handover {
             self.firewall.load_module();
         }
@@ -249,8 +256,10 @@ impl Executor {
             progress = self.firewall.progress() => {
                 progress.context("update the firewall rules")?;
                 self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
+                self.drains.read_reports(&mut self.firewall);
                 Outcome::Handled
             }
+            event = self.drains.next() => Outcome::Event(Event::Drain(event)),
             () = self.own_interfaces.settings_changed() => Outcome::Handled,
             (interface, claim) = self.claims.next() => Outcome::Event(Event::Claimed(interface, claim)),
             progress = self.scripts.next() => Outcome::Event(match progress {
@@ -309,6 +318,13 @@ impl Executor {
                     driver.send(kernel::now(), id, &transmission, states);
                 }
             }
+            Action::Drain(_, DrainAction::Reset(target)) => self.resets.push_drained(&target),
+            // Not queued, so that the first update of the previous process's rules includes all instances.
+            Action::Drain(id, DrainAction::Forward { target, to: to @ NextHop::Installed(_), until }) => {
+                self.firewall.sort_segments(id, target, Some(to), until);
+            }
+            Action::Drain(id, action) => self.backlog.push_drain(id, action),
+            Action::CountConnections(targets) => self.drains.count(targets),
             Action::AddStatics(statics) => self.backlog.add_statics(statics),
             Action::RemoveStatics(statics) => self.backlog.remove_statics(statics),
             Action::Service(call) => {
@@ -466,6 +482,13 @@ impl Executor {
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
             Slice::DropRefusals(id, addresses) => self.firewall.drop_refusals(id, addresses),
             Slice::StopDroppingRefusals(id) => self.firewall.stop_dropping_refusals(id),
+            Slice::Drain(id, step) => {
+                if let Some(rules) =
+                    self.drains.execute(id, step, &mut self.firewall, &mut self.own_interfaces)
+                {
+                    self.backlog.suspend(id, rules, kernel::now() + FORWARDING_TIMEOUT);
+                }
+            }
             Slice::SweepFirewall => self.firewall.sweep(),
             Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];
@@ -546,6 +569,11 @@ impl Executor {
     /// Queues the removal of an earlier process's firewall table, to run after the addresses it may block are gone.
     pub(super) fn sweep_firewall(&mut self) {
         self.backlog.sweep_firewall();
+    }
+
+    /// Removes what an earlier process has left of the drains that `engine` does not continue.
+    pub(super) fn remove_abandoned_drains(&mut self, engine: &Engine) {
+        drains::remove_abandoned(engine, &mut self.own_interfaces);
     }
 
     /// Queues the notifications for an alert about other nodes.
@@ -645,6 +673,7 @@ impl Executor {
         problems.extend(unmet_sysctls::problems(engine, self.own_interfaces.unmet_settings()));
         problems.extend(failed_scripts::problems(engine, &self.notify_scripts));
         problems.extend(self.resets.problem(engine.model()));
+        problems.extend(self.drains.problem(engine.model()));
         if !self.firewall.has_failed() {
             problems.extend(blocked_vips(engine.view(), kernel::is_forwarding_off));
         }
@@ -710,7 +739,7 @@ impl Executor {
             self.own_interfaces.enforce_settings(now);
         }
         if is_due(self.backlog.firewall_timeout(), now) {
-            error!("nftables does not respond; adding the VIPs before their `no_accept` rules are installed");
+            error!("nftables does not respond; adding the VIPs before their rules are installed");
             self.backlog.resume_timed_out(now);
         }
 

@@ -12,8 +12,10 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{AddressProbe, Announcement, InterfaceAddress, Notice, Routing, Subject};
 use vrrpd_sys::kernel::OwnerId;
 
+use super::drains::DrainStep;
+
 /// Number of addresses, routes or rules that are added or removed in one batch. Each takes about 0.1 ms.
-const CHANGES_PER_SLICE: usize = 16;
+pub(super) const CHANGES_PER_SLICE: usize = 16;
 /// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
 const ANNOUNCEMENTS_PER_SLICE: usize = 64;
 
@@ -223,6 +225,8 @@ pub(super) enum Slice {
     /// Install firewall rules that drop the refusals of connections to these addresses. Nothing waits for them.
     DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
     StopDroppingRefusals(InstanceId),
+    /// A step of `drain_connections`.
+    Drain(InstanceId, DrainStep),
     /// Remove the firewall tables that a previous vrrpd process left and that are no longer used.
     SweepFirewall,
     /// Add the listed IP addresses whose indexes are in the range to their interfaces.

@@ -80,6 +80,7 @@ impl SavedState {
             left_running,
             takeovers: orphans::adopt(takeovers, file, executor.agents()),
             leases: self.states.leases().collect(),
+            drains: super::drains::find_saved(engine.model()),
             is_stopping,
         }
     }

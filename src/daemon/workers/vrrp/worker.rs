@@ -13,6 +13,7 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
+use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{Engine, Event, stray_vips};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
@@ -247,6 +248,10 @@ impl Worker {
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
         self.handle(Event::Start(&resume));
+        self.executor.remove_abandoned_drains(self.driver.engine());
+        if resume.is_stopping {
+            self.abort_drains();
+        }
         self.executor.update_repeatable_scripts(self.driver.engine());
     }
 
@@ -347,6 +352,7 @@ impl Worker {
             }
             Wake::Message(None) => {
                 self.is_orphaned = true;
+                self.abort_drains();
                 self.stop("the supervisor has exited");
             }
             Wake::Unpacked(Some(unpacked)) => {
@@ -402,6 +408,7 @@ impl Worker {
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),
+            ToVrrp::AbortDrains => self.abort_drains(),
             ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {
                     rollback.dismiss();
@@ -684,6 +691,11 @@ impl Worker {
             self.executor.leave_everything();
         }
         self.handle(Event::Stop);
+    }
+
+    /// Keeps the shutdown from waiting for drains. After a crash, the next daemon must not be delayed.
+    fn abort_drains(&mut self) {
+        self.handle(Event::Drain(DrainEvent::Abort));
     }
 
     /// Completes the shutdown after the engine has stopped: removes the VIPs, revokes the leases and runs the last notify scripts.

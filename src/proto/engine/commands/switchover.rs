@@ -131,6 +131,7 @@ impl Switchover {
             let accepts_any = force || is_verified || !degraded.is_below(instance.election().priority());
             SwitchoverRole::Leaving {
                 is_maintenance: state == AdminState::Maintenance,
+                is_release: release,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
             }
         }));

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant, WirePriority};
+use vrrpd_proto::drain::ConnectionCount;
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
@@ -18,6 +19,7 @@ use crate::lan::frame::FrameKind;
 use crate::lan::host::{FenceCall, HeldAddress, Input, Port};
 use crate::lan::network::Flow;
 use crate::lan::queue::Scheduled;
+use crate::lan::segments;
 use crate::lan::services::CALL;
 use crate::lan::{AgentBehavior, Host, HostState, Observer, Packet};
 
@@ -83,6 +85,17 @@ impl<W: Observer> Lan<W> {
                 self.set_lifetimes(host, *id);
             }
             Action::AnnounceReady(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
+            Action::Drain(id, action) => segments::perform(&mut self.hosts, host, self.now, *id, action),
+            Action::CountConnections(targets) => {
+                let mut counts = Vec::new();
+                for (instance, target) in targets {
+                    counts.push(ConnectionCount {
+                        instance: *instance,
+                        connections: self.hosts[host].tcp.count(target),
+                    });
+                }
+                notifications.push(Input::Counted(counts));
+            }
             Action::Vrrp(id, action) => self.perform_vrrp(host, *id, action, notifications),
         }
     }

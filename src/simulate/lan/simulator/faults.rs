@@ -426,6 +426,7 @@ impl<W: Observer> Lan<W> {
             admin_states: booted.admin_states.clone(),
             unmanaged: booted.unmanaged.clone(),
             is_stopping: booted.is_stopping,
+            drains: booted.tcp.take_saved(self.now, booted.clock_lag),
             ..booted.saved.apply_to(std::mem::take(&mut booted.resume))
         };
         self.dispatch(host, cause, Event::Start(&resume));

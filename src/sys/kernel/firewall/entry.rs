@@ -18,6 +18,13 @@ pub(super) enum Part {
     Refusals,
 }
 
+impl Part {
+    /// Whether the rules are needed only while VIPs move, and are removed from the packet path afterwards.
+    pub(super) fn is_transient(self) -> bool {
+        matches!(self, Self::Leaving | Self::Refusals)
+    }
+}
+
 /// An element of one of the nftables sets that the firewall rules match against.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Entry {

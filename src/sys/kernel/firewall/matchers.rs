@@ -20,6 +20,6 @@ pub(super) fn icmpv6_type() -> Expressions {
 }
 
 /// Ends a rule with `verdict`, preceded by a counter if `nftables_counters` is set.
-pub(super) fn ending(settings: &FirewallTable, rule: Expressions, verdict: Verdict) -> Expressions {
+pub(super) fn ending(settings: &FirewallTable, rule: Expressions, verdict: Verdict<'_>) -> Expressions {
     if settings.counters { rule.counter().verdict(verdict) } else { rule.verdict(verdict) }
 }

@@ -1,6 +1,6 @@
 //! nftables rules that drop packets to virtual IPs when the MASTER must not accept them (`no_accept`,
 //! `strict_mode`, `reset_connections`) or refuse them (`fast_handover`), and that keep the kernel's own packets
-//! from leaving through a VMAC.
+//! from leaving through a VMAC. The same thread installs the rules of `drain_connections`.
 //!
 //! There is one table per address family, maintained by a dedicated thread. A leftover table is replaced in
 //! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
@@ -24,12 +24,14 @@ use nix::ifaddrs::getifaddrs;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{FirewallTable, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfName, Instant};
+use vrrpd_proto::drain::{DrainTarget, NextHop};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use self::entry::Entry;
 use self::tables::{FAMILIES, Tables};
 use self::thread::{Change, FirewallThread};
+use super::drain::{DrainReport, RuleChange};
 use super::nftables::may_have_tables;
 use super::{now, or_pending, sleep_until};
 
@@ -96,6 +98,32 @@ impl Firewall {
 
     pub fn stop_dropping_refusals(&mut self, id: InstanceId) {
         self.enqueue(Change::StopDroppingRefusals(id));
+    }
+
+    /// Tests whether the kernel accepts the rules of `drain_connections`. [`Self::take_drain_report`] has the result.
+    pub fn check_drain_support(&mut self) {
+        self.enqueue(Change::Drain(RuleChange::CheckSupport));
+    }
+
+    /// Until the given time, forwards the TCP segments for `target` that belong to no connection of this node. They are
+    /// dropped if `to` is `None`.
+    pub fn sort_segments(
+        &mut self,
+        instance: InstanceId,
+        target: Arc<DrainTarget>,
+        to: Option<NextHop>,
+        until: Instant,
+    ) -> FirewallTicket {
+        self.enqueue(Change::Drain(RuleChange::Sort { instance, target, to, until }))
+    }
+
+    pub fn stop_sorting_segments(&mut self, instance: InstanceId) {
+        self.enqueue(Change::Drain(RuleChange::Remove(instance)));
+    }
+
+    /// Returns the next result for `drain_connections`. [`Self::progress`] returns when there may be one.
+    pub fn take_drain_report(&mut self) -> Option<DrainReport> {
+        self.thread.as_mut()?.take_drain_report()
     }
 
     /// Makes the kernel load nftables, which takes 0.1 s, so that later rules are installed without that delay.

@@ -87,7 +87,10 @@ fn member(entry: &Entry) -> (&'static str, Member) {
         }
         Entry::Reports(_, name, parent) => {
             let value = Some(parent.to_ne_bytes().to_vec());
-            (vmac::REPORTS, Member { key: vmac::padded(name.as_str()).to_vec(), last: None, value })
+            (
+                vmac::REPORTS,
+                Member { key: vmac::padded(name.as_str()).to_vec(), last: None, value, timeout: None },
+            )
         }
         Entry::Solicitations(name) => (vmac::SOLICITATIONS, vmac::padded(name.as_str()).to_vec().into()),
         Entry::ParentsAddress(address, name) => {

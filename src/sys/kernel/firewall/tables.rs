@@ -58,6 +58,13 @@ impl Tables {
         let mut needed = self.wanted.parts(family);
         needed.retain(|part| !self.unsupported.contains(part));
         match self.installed.get(&family) {
+            Some(parts) if parts.difference(&needed).any(|part| part.is_transient()) => {
+                return if needed.is_empty() {
+                    self.remove_family(family)
+                } else {
+                    self.replace(family, needed)
+                };
+            }
             Some(parts) if needed.is_subset(parts) => {}
             None if needed.is_empty() => return Ok(()),
             Some(_) | None => return self.replace(family, needed),
@@ -135,14 +142,17 @@ impl Tables {
     /// Deletes vrrpd's firewall tables from the kernel.
     pub(super) fn remove(&mut self) -> Result<(), FirewallError> {
         self.wanted.clear();
-        let mut outcome = Ok(());
-        for (family, _) in mem::take(&mut self.installed) {
-            match self.commit(&[self.table(family).delete()]) {
-                Err(error) if error.is_unsupported() => {}
-                other => outcome = outcome.and(other),
-            }
+        FAMILIES.map(|family| self.remove_family(family)).into_iter().collect()
+    }
+
+    fn remove_family(&mut self, family: Family) -> Result<(), FirewallError> {
+        if self.installed.remove(&family).is_none() {
+            return Ok(());
         }
-        outcome
+        match self.commit(&[self.table(family).delete()]) {
+            Err(error) if error.is_unsupported() => Ok(()),
+            other => other,
+        }
     }
 
     fn replace(&mut self, family: Family, mut parts: HashSet<Part>) -> Result<(), FirewallError> {

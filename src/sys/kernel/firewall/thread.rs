@@ -17,6 +17,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 use super::entry::Entry;
 use super::tables::{FirewallError, Tables};
 use super::wanted::Owner;
+use crate::kernel::drain::{DrainReport, DrainRules, RuleChange};
 use crate::kernel::nftables::{Removal, RemovalWatch};
 use crate::kernel::retry::Retry;
 use crate::kernel::{now, or_pending};
@@ -32,6 +33,7 @@ pub(super) enum Change {
     StopDroppingTcp,
     DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
     StopDroppingRefusals(InstanceId),
+    Drain(RuleChange),
     LoadModule,
     /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
     Vmac(IfName, Vec<Entry>),
@@ -44,6 +46,7 @@ pub(super) enum Change {
 pub(super) struct FirewallThread {
     batches: mpsc::Sender<Vec<Change>>,
     progress: watch::Receiver<Progress>,
+    drain_reports: mpsc::UnboundedReceiver<DrainReport>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -62,9 +65,11 @@ impl FirewallThread {
     pub(super) fn start(settings: FirewallTable) -> io::Result<Self> {
         let (sender, batches) = mpsc::channel(1);
         let (reporter, progress) = watch::channel(Progress::default());
+        let (drain_reporter, drain_reports) = mpsc::unbounded_channel();
+        let drains = DrainRules::new(settings.clone(), drain_reporter);
         let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move |runtime: Runtime| {
-            runtime.block_on(async { Thread::new(settings, reporter).run(batches).await })
+            runtime.block_on(async { Thread::new(settings, drains, reporter).run(batches).await })
         };
         let builder = thread::Builder::new().name("firewall".to_owned()).stack_size(STACK);
         if let Err((runtime, error)) = blocking::spawn_dedicated(builder, runtime, work) {
@@ -72,7 +77,7 @@ impl FirewallThread {
             runtime.shutdown_background();
             return Err(error);
         }
-        Ok(Self { batches: sender, progress })
+        Ok(Self { batches: sender, progress, drain_reports })
     }
 
     /// Sends a batch of changes to the firewall thread. The previous batch must have completed.
@@ -92,6 +97,10 @@ impl FirewallThread {
         Ok(self.progress.borrow_and_update().done)
     }
 
+    pub(super) fn take_drain_report(&mut self) -> Option<DrainReport> {
+        self.drain_reports.try_recv().ok()
+    }
+
     pub(super) fn has_failed(&self) -> bool {
         self.progress.borrow().has_failed
     }
@@ -99,6 +108,7 @@ impl FirewallThread {
 
 struct Thread {
     tables: Tables,
+    drains: DrainRules,
     removals: Option<RemovalWatch>,
     retry: Retry,
     /// The last nftables transaction failed, and the failure has been logged.
@@ -107,19 +117,20 @@ struct Thread {
 }
 
 impl Thread {
-    fn new(settings: FirewallTable, progress: watch::Sender<Progress>) -> Self {
+    fn new(settings: FirewallTable, drains: DrainRules, progress: watch::Sender<Progress>) -> Self {
         let watch = RemovalWatch::new().inspect_err(|error| {
             // A kernel without this subscription has no nftables either, which is logged when a table is
             // needed.
             trace!(%error, "cannot monitor nftables for removed rules");
         });
         let tables = Tables::new(settings);
-        Self { tables, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
+        Self { tables, drains, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
     }
 
     async fn run(mut self, mut batches: mpsc::Receiver<Vec<Change>>) {
         loop {
             let retry = self.retry.deadline().map(|at| tokio::time::sleep(at.since(now())));
+            let drain_check = self.drains.deadline().map(|at| tokio::time::sleep(at.since(now())));
             let (table, port) = (self.tables.name(), self.tables.port());
             let removal = self.removals.as_mut().map(|watch| watch.removal(table, port));
             tokio::select! {
@@ -133,10 +144,16 @@ impl Thread {
                     self.apply_tables();
                     if sweeps {
                         self.tables.sweep();
+                        self.drains.sweep();
                     }
+                    self.drains.apply();
                     self.progress.send_modify(|progress| progress.done += 1);
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),
+                () = or_pending(drain_check) => {
+                    self.drains.check();
+                    self.progress.send_modify(|_| {});
+                }
                 () = or_pending(retry) => {
                     self.retry.begin(now());
                     self.apply_tables();
@@ -174,6 +191,7 @@ impl Thread {
                 }
             }
             Change::StopDroppingRefusals(id) => self.tables.wanted.unwant_all(&Owner::Handover(id)),
+            Change::Drain(change) => self.drains.change(change),
             // Any query makes the kernel load the module.
             Change::LoadModule => drop(self.tables.exists(Family::V4)),
             Change::Vmac(name, entries) => {
@@ -184,12 +202,14 @@ impl Thread {
                 }
             }
             Change::Reconfigure(settings) => {
+                self.drains.reconfigure(&settings);
                 let done = self.tables.reconfigure(settings);
                 self.record_result(done);
             }
             Change::Sweep => {}
             Change::Remove => {
                 self.failed = false;
+                self.drains.clear();
                 if let Err(error) = self.tables.remove() {
                     error!("cannot remove the nftables table: {error}");
                 }

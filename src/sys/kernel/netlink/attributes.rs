@@ -93,6 +93,14 @@ pub(crate) fn attribute(list: &[u8], kind: u16) -> Option<&[u8]> {
     found.into_inner().get(HEAD..end)
 }
 
+/// The values of all netlink attributes in `list`.
+pub(crate) fn attribute_values(list: &[u8]) -> impl Iterator<Item = &[u8]> {
+    NlasIterator::new(list).map_while(Result::ok).filter_map(|attribute| {
+        let end = usize::from(attribute.length());
+        attribute.into_inner().get(HEAD..end)
+    })
+}
+
 /// Reads the type from the header of an unparsed netlink message.
 pub(crate) fn message_type(message: &[u8]) -> Option<u16> {
     Some(u16::from_ne_bytes(*message.get(4..)?.first_chunk()?))

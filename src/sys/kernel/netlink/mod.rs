@@ -4,13 +4,15 @@
 mod attributes;
 mod buffer;
 mod convert;
+mod netfilter;
 mod requests;
 mod resync;
 mod subscription;
 
-pub(crate) use attributes::{Attributes, attribute, message_type, sender_port};
+pub(crate) use attributes::{Attributes, attribute, attribute_values, message_type, sender_port};
 pub(super) use buffer::set_receive_buffer;
 pub(super) use convert::{address_of, link_of, request_link, request_link_by_name};
+pub(crate) use netfilter::NetfilterMessage;
 pub use requests::NetlinkError;
 pub(crate) use requests::{Requests, ack_result, send_error};
 pub(super) use resync::Resync;

@@ -1,17 +1,14 @@
 //! Lists the chains of all nftables tables, without their rules.
 
-use std::convert::Infallible;
 use std::io;
 
-use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use vrrpd_model::units::any_bytes::text_of;
 
 use super::message::{GET_CHAIN, GET_TABLE};
 use super::module::may_have_tables;
 use super::nfta;
-use super::transaction::{FAMILY_HEADER, NFTABLES};
-use crate::kernel::netlink::{Requests, attribute};
+use super::transaction::NFTABLES;
+use crate::kernel::netlink::{NetfilterMessage, Requests, attribute};
 
 /// `NFT_TABLE_F_DORMANT`: the table's chains see no packets.
 const DORMANT: u32 = 1;
@@ -59,18 +56,18 @@ pub(crate) fn list_chains() -> io::Result<Vec<ListedChain>> {
 }
 
 fn dump_chains() -> io::Result<Vec<ListedChain>> {
-    let mut requests = Requests::<Object>::new()?;
-    let mut dormant = requests.dump(&Object::request(GET_TABLE))?;
+    let mut requests = Requests::new()?;
+    let mut dormant = requests.dump(&NetfilterMessage::request(NFTABLES << 8 | GET_TABLE))?;
     dormant.retain(|table| {
-        number(&table.attributes, nfta::TABLE_FLAGS).is_some_and(|flags| flags & DORMANT != 0)
+        number(table.attributes(), nfta::TABLE_FLAGS).is_some_and(|flags| flags & DORMANT != 0)
     });
-    let mut chains = requests.dump(&Object::request(GET_CHAIN))?;
-    chains.retain(|chain| dormant.iter().all(|table| table.table() != chain.table()));
+    let mut chains = requests.dump(&NetfilterMessage::request(NFTABLES << 8 | GET_CHAIN))?;
+    chains.retain(|chain| dormant.iter().all(|table| table_of(table) != table_of(chain)));
     Ok(chains.iter().filter_map(chain_of).collect())
 }
 
-fn chain_of(chain: &Object) -> Option<ListedChain> {
-    let list = &chain.attributes;
+fn chain_of(chain: &NetfilterMessage) -> Option<ListedChain> {
+    let list = chain.attributes();
     let base = attribute(list, nfta::CHAIN_HOOK).and_then(|hook| {
         Some(BaseChain {
             kind: text(list, nfta::CHAIN_TYPE)?,
@@ -82,7 +79,12 @@ fn chain_of(chain: &Object) -> Option<ListedChain> {
         })
     });
     let (table, name) = (text(list, nfta::TABLE_NAME)?, text(list, nfta::CHAIN_NAME)?);
-    Some(ListedChain { family: chain.family, table, name, base })
+    Some(ListedChain { family: chain.family(), table, name, base })
+}
+
+/// Identifies the table that `object` is or belongs to.
+fn table_of(object: &NetfilterMessage) -> (u8, Option<&[u8]>) {
+    (object.family(), attribute(object.attributes(), nfta::TABLE_NAME))
 }
 
 fn number(list: &[u8], kind: u16) -> Option<u32> {
@@ -91,56 +93,4 @@ fn number(list: &[u8], kind: u16) -> Option<u32> {
 
 fn text(list: &[u8], kind: u16) -> Option<String> {
     Some(text_of(attribute(list, kind)?.split(|byte| *byte == 0).next()?.to_vec()))
-}
-
-/// A table or chain as the kernel dumps it, or the request for such a dump.
-#[derive(Clone)]
-struct Object {
-    message_type: u16,
-    family: u8,
-    attributes: Vec<u8>,
-}
-
-impl Object {
-    /// Builds the request for the objects of all families.
-    fn request(kind: u16) -> Self {
-        Self {
-            message_type: NFTABLES << 8 | kind,
-            family: libc::NFPROTO_UNSPEC as u8,
-            attributes: Vec::new(),
-        }
-    }
-
-    /// Identifies the table that this object is or belongs to.
-    fn table(&self) -> (u8, Option<&[u8]>) {
-        (self.family, attribute(&self.attributes, nfta::TABLE_NAME))
-    }
-}
-
-impl NetlinkSerializable for Object {
-    fn message_type(&self) -> u16 {
-        self.message_type
-    }
-
-    fn buffer_len(&self) -> usize {
-        FAMILY_HEADER
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer[..FAMILY_HEADER].copy_from_slice(&[self.family, 0, 0, 0]);
-    }
-}
-
-impl NetlinkDeserializable for Object {
-    type Error = Infallible;
-
-    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, Infallible> {
-        let family = payload.first().copied().unwrap_or_default();
-        let attributes = payload.get(FAMILY_HEADER..).unwrap_or_default().to_vec();
-        Ok(Self { message_type: header.message_type, family, attributes })
-    }
-}
-
-impl vrrpd_host::netlink::Message for Object {
-    const PROTOCOL: isize = NETLINK_NETFILTER;
 }

@@ -1,7 +1,9 @@
 //! Builds the netlink messages that change one nftables table.
 
+use std::time::Duration;
+
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE};
-use vrrpd_model::units::Family;
+use vrrpd_model::units::{Family, IfName};
 
 use super::expression::{Expressions, MEMBER, constant};
 use super::nfta;
@@ -16,6 +18,7 @@ pub(super) const GET_CHAIN: u16 = 4;
 const NEW_RULE: u16 = 6;
 const NEW_SET: u16 = 9;
 const NEW_ELEMENTS: u16 = 12;
+const GET_ELEMENTS: u16 = 13;
 const DELETE_ELEMENTS: u16 = 14;
 
 /// `NFT_SET_CONSTANT`: the set is immutable.
@@ -24,6 +27,10 @@ const CONSTANT: u32 = 2;
 const INTERVAL: u32 = 4;
 /// `NFT_SET_MAP`: the elements have values.
 const MAP: u32 = 8;
+/// `NFT_SET_TIMEOUT`: the elements can expire.
+const TIMEOUT: u32 = 0x10;
+/// `NFT_SET_EVAL`: rules can add elements.
+const DYNAMIC: u32 = 0x20;
 /// `NFT_SET_CONCAT`: the keys consist of fields, each with its own range.
 const CONCATENATED: u32 = 0x80;
 /// `NF_ACCEPT`, the policy of our base chains.
@@ -36,7 +43,7 @@ const ELEMENTS: usize = 800;
 pub(crate) struct Message {
     pub(crate) kind: u16,
     pub(crate) flags: u16,
-    /// `AF_INET` or `AF_INET6`.
+    /// The table's family (`NFPROTO_*`).
     pub(crate) family: u8,
     pub(crate) attributes: Attributes,
 }
@@ -48,6 +55,49 @@ pub(crate) enum Hook {
     Input = 1,
     /// Packets sent by this host.
     Output = 3,
+}
+
+/// The hook of a base chain in a netdev table (`NF_NETDEV_*`).
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum NetdevHook {
+    Ingress = 0,
+    Egress = 1,
+}
+
+/// How the elements of a set change without a transaction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SetKind {
+    /// The elements have timeouts.
+    Expiring,
+    /// The elements have timeouts, and values of this type.
+    ExpiringMap(DataType),
+    /// Rules add elements, up to this number.
+    Dynamic { size: u32 },
+}
+
+/// The family of an nftables table.
+pub(crate) trait TableFamily: Copy {
+    /// Returns the `NFPROTO_*` number.
+    fn number(self) -> u8;
+}
+
+impl TableFamily for Family {
+    fn number(self) -> u8 {
+        match self {
+            Self::V4 => libc::NFPROTO_IPV4 as u8,
+            Self::V6 => libc::NFPROTO_IPV6 as u8,
+        }
+    }
+}
+
+/// The family of the tables whose chains see all frames of an interface.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Netdev;
+
+impl TableFamily for Netdev {
+    fn number(self) -> u8 {
+        libc::NFPROTO_NETDEV as u8
+    }
 }
 
 /// The data type of set keys or map values: its length in bytes, the type ID that `nft` uses to print it, and
@@ -62,6 +112,19 @@ pub(crate) struct DataType {
 impl DataType {
     pub(crate) const IPV4_ADDRESS: Self = Self { bytes: 4, type_id: 7, native: false };
     pub(crate) const IPV6_ADDRESS: Self = Self { bytes: 16, type_id: 8, native: false };
+    pub(crate) const MAC_ADDRESS: Self = Self { bytes: 6, type_id: 9, native: false };
+    pub(crate) const PORT: Self = Self { bytes: 2, type_id: 13, native: false };
+
+    /// Returns the type of a key that consists of `parts`.
+    pub(crate) fn concatenated(parts: &[Self]) -> Self {
+        let mut whole = Self { bytes: 0, type_id: 0, native: false };
+        // Type IDs have six bits, and each field is padded to a 4-byte register.
+        for part in parts {
+            whole.bytes += part.bytes.next_multiple_of(4);
+            whole.type_id = whole.type_id << 6 | part.type_id;
+        }
+        whole
+    }
 }
 
 /// An element of a set, or of a map with its value.
@@ -71,28 +134,26 @@ pub(crate) struct Member {
     /// The end of the key range if this set element is a range. `key` is its start.
     pub(crate) last: Option<Vec<u8>>,
     pub(crate) value: Option<Vec<u8>>,
+    /// The time after which the kernel removes the element.
+    pub(crate) timeout: Option<Duration>,
 }
 
 impl From<Vec<u8>> for Member {
     fn from(key: Vec<u8>) -> Self {
-        Self { key, last: None, value: None }
+        Self { key, last: None, value: None, timeout: None }
     }
 }
 
 /// Builds the messages for one nftables table.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Table<'a> {
-    pub(crate) family: Family,
+pub(crate) struct Table<'a, F = Family> {
+    pub(crate) family: F,
     pub(crate) name: &'a str,
 }
 
-impl Table<'_> {
+impl<F: TableFamily> Table<'_, F> {
     fn message(self, kind: u16, flags: u16, attributes: Attributes) -> Message {
-        let family = match self.family {
-            Family::V4 => libc::AF_INET,
-            Family::V6 => libc::AF_INET6,
-        };
-        Message { kind, flags, family: u8::try_from(family).unwrap_or_default(), attributes }
+        Message { kind, flags, family: self.family.number(), attributes }
     }
 
     /// Returns the netlink attribute with the nftables table's name, which is the first attribute of every message.
@@ -123,10 +184,31 @@ impl Table<'_> {
     /// Creates a base chain, which is attached to a netfilter hook.
     pub(crate) fn base_chain(self, name: &str, hook: Hook, priority: i32) -> Message {
         let hook = [(nfta::HOOK_HOOKNUM, hook as u32), (nfta::HOOK_PRIORITY, priority.cast_unsigned())];
+        self.filter_chain(name, &Attributes::default().numbers(&hook))
+    }
+
+    /// Creates a base chain of a netdev table for one interface.
+    pub(crate) fn device_chain(self, name: &str, hook: NetdevHook, device: &IfName) -> Message {
+        let hook = [(nfta::HOOK_HOOKNUM, hook as u32), (nfta::HOOK_PRIORITY, 0)];
+        self.filter_chain(name, &Attributes::default().numbers(&hook).text(nfta::HOOK_DEV, device.as_str()))
+    }
+
+    fn filter_chain(self, name: &str, hook: &Attributes) -> Message {
         let chain = self.named().text(nfta::CHAIN_NAME, name).text(nfta::CHAIN_TYPE, "filter");
-        let attributes =
-            chain.number(nfta::CHAIN_POLICY, ACCEPT).within(nfta::CHAIN_HOOK, |list| list.numbers(&hook));
+        let attributes = chain.number(nfta::CHAIN_POLICY, ACCEPT).nested(nfta::CHAIN_HOOK, hook);
         self.message(NEW_CHAIN, NLM_F_CREATE, attributes)
+    }
+
+    /// Creates an empty set or map whose elements expire, or are added by rules.
+    pub(crate) fn changing_set(self, id: u32, name: &str, of: DataType, kind: SetKind) -> Message {
+        let attributes = match kind {
+            SetKind::Expiring => self.set_attributes(id, name, of, TIMEOUT),
+            SetKind::ExpiringMap(to) => value_type(self.set_attributes(id, name, of, TIMEOUT | MAP), to),
+            SetKind::Dynamic { size } => self
+                .set_attributes(id, name, of, DYNAMIC)
+                .within(nfta::SET_DESC, |list| list.number(nfta::SET_DESC_SIZE, size)),
+        };
+        self.message(NEW_SET, NLM_F_CREATE, attributes)
     }
 
     /// Creates an empty set. `id` must be unique within the transaction.
@@ -145,13 +227,7 @@ impl Table<'_> {
     /// Creates an empty nftables map. Its keys are ranges of two concatenated fields with the types `parts`,
     /// and its values have the type `to`.
     pub(crate) fn interval_map(self, id: u32, name: &str, parts: [DataType; 2], to: DataType) -> Message {
-        // Type IDs have six bits, and each field is padded to a 4-byte register.
-        let of =
-            parts.iter().fold(DataType { bytes: 0, type_id: 0, native: false }, |whole, part| DataType {
-                bytes: whole.bytes + part.bytes.next_multiple_of(4),
-                type_id: whole.type_id << 6 | part.type_id,
-                native: false,
-            });
+        let of = DataType::concatenated(&parts);
         let fields = parts.iter().fold(Attributes::default(), |fields, part| {
             fields.nested(MEMBER, &Attributes::default().number(nfta::SET_FIELD_LEN, part.bytes))
         });
@@ -189,6 +265,16 @@ impl Table<'_> {
         self.members(set, members).map(move |attributes| self.message(DELETE_ELEMENTS, 0, attributes))
     }
 
+    /// Removes all elements from a set.
+    pub(crate) fn flush(self, set: &str) -> Message {
+        self.message(DELETE_ELEMENTS, 0, self.named().text(nfta::SET_ELEM_LIST_SET, set))
+    }
+
+    /// Queries the elements of a set.
+    pub(super) fn get_elements(self, set: &str) -> Message {
+        self.message(GET_ELEMENTS, 0, self.named().text(nfta::SET_ELEM_LIST_SET, set))
+    }
+
     pub(crate) fn rule(self, chain: &str, expressions: &Expressions) -> Message {
         let attributes = self.named().text(nfta::RULE_CHAIN, chain);
         let attributes = attributes.nested(nfta::RULE_EXPRESSIONS, expressions.attributes());
@@ -216,6 +302,10 @@ fn list(members: &[Member]) -> Attributes {
         }
         if let Some(value) = &member.value {
             element = element.nested(nfta::SET_ELEM_DATA, &constant(value));
+        }
+        if let Some(timeout) = member.timeout {
+            let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+            element = element.value(nfta::SET_ELEM_TIMEOUT, milliseconds.to_be_bytes());
         }
         list.nested(MEMBER, &element)
     })

@@ -56,6 +56,19 @@ impl Transactions {
     /// # Errors
     /// The first error that the kernel reports.
     pub(crate) fn commit(&mut self, changes: &[Message]) -> Result<(), NetlinkError> {
+        self.send_batch(changes, true)
+    }
+
+    /// Lets the kernel validate `changes` without applying them, as `nft --check` does.
+    ///
+    /// # Errors
+    /// The first error that the kernel reports.
+    pub(crate) fn check(&mut self, changes: &[Message]) -> Result<(), NetlinkError> {
+        self.send_batch(changes, false)
+    }
+
+    /// The kernel aborts a batch that has no end.
+    fn send_batch(&mut self, changes: &[Message], has_end: bool) -> Result<(), NetlinkError> {
         let Some((last, others)) = changes.split_last() else { return Ok(()) };
         self.outgoing.clear();
         self.append(BEGIN, 0, 0, NFTABLES, &[]);
@@ -65,7 +78,9 @@ impl Transactions {
         // The kernel reports every failure, but success only on request.
         self.change(last, NLM_F_ACK);
         let acknowledged = self.sequence;
-        self.append(END, 0, 0, NFTABLES, &[]);
+        if has_end {
+            self.append(END, 0, 0, NFTABLES, &[]);
+        }
         self.socket.send(&self.outgoing, 0).map_err(|error| send_error(&error))?;
         self.read_result(acknowledged)
     }

@@ -2,7 +2,6 @@
 //! shared with the parent.
 
 use std::fmt::Display;
-use std::fs;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{OwnInterface, OwnKind};
@@ -88,7 +87,7 @@ fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
 /// Raises each interface's `rp_filter` sysctl to at least `all`, the value that the global sysctl had.
 fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
     let level = |text: &str| text.parse::<u8>().unwrap_or(0);
-    for name in &interface_names() {
+    for name in &sysctl::interface_names() {
         let path = ipv4(name, "rp_filter");
         let is_looser = sysctl::read(&path).is_ok_and(|own| level(&own) < level(all));
         if is_looser && settings.users_of(&path).next().is_none() {
@@ -113,12 +112,6 @@ pub(super) fn enforce(now: Instant, settings: &mut Settings) {
 
 fn is_filter_of_others(path: &str) -> bool {
     path.ends_with("/rp_filter")
-}
-
-/// Returns the interface names in `/proc/sys/net/ipv4/conf`, including `default` but not `all`.
-fn interface_names() -> Vec<String> {
-    let directory = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
-    directory.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
 }
 
 fn ipv4(name: impl Display, key: &str) -> String {

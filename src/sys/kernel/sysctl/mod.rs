@@ -262,6 +262,12 @@ pub(crate) fn read(path: &str) -> Result<String, SettingError> {
         .map_err(|source| SettingError::Io { path: path.to_owned(), source })
 }
 
+/// Returns the interface names in `/proc/sys/net/ipv4/conf`, including `default` but not `all`.
+pub(super) fn interface_names() -> Vec<String> {
+    let directory = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
+    directory.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()
+}
+
 /// Whether no interface forwards packets of `family`. Returns `false` if the sysctls cannot be read.
 pub fn is_forwarding_off(family: Family) -> bool {
     let directory = file(match family {

@@ -69,6 +69,9 @@ impl ActionKind {
             Action::Service(_) | Action::Fence(_) | Action::QueryEtcd(_) | Action::Expire(..) => {
                 Self::Service
             }
+            Action::Drain(..) | Action::CountConnections(_) => {
+                panic!("no node has `drain_connections`: {action:?}")
+            }
             Action::Vrrp(_, order) => match order {
                 vrrp::Action::Send(sent) => Self::Send(sent.advert.priority.byte()),
                 vrrp::Action::BlockPackets(list) => Self::Block(list.len()),

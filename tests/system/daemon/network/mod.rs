@@ -3,6 +3,8 @@
 mod accept_mode;
 mod addresses;
 mod announcements;
+mod connections;
+mod drain_connections;
 mod foreign_announcements;
 mod networkd;
 mod read_only_sysctls;

@@ -1,65 +1,25 @@
 //! `reset_connections`: clients of a VIP that leaves are reset at once, and nothing else is affected.
 
-use std::io::{ErrorKind, Read, Write};
-use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::thread;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
+use super::connections::{Connection, LIMIT, command, listen};
 use crate::harness::cli::run_command;
 use crate::harness::guest;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
 
-const LIMIT: Duration = Duration::from_secs(60);
 const KEYWORD: &str = "@vrrpd reset_connections";
-
-/// Both ends of a TCP connection from the bridge to a node.
-struct Connection {
-    client: TcpStream,
-    server: TcpStream,
-}
-
-impl Connection {
-    fn open(lab: &Lab, listener: &TcpListener, address: &str) -> Self {
-        let to = SocketAddr::new(address.parse().unwrap(), listener.local_addr().unwrap().port());
-        let client = lab.bridge.inside(move || TcpStream::connect_timeout(&to, LIMIT)).unwrap();
-        client.set_read_timeout(Some(LIMIT)).unwrap();
-        Self { client, server: listener.accept().unwrap().0 }
-    }
-
-    /// Waits for a reset without sending anything, which would make the next MASTER reset the connection.
-    #[track_caller]
-    fn assert_reset(&mut self) {
-        assert_eq!(self.client.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
-    }
-
-    #[track_caller]
-    fn assert_works(&mut self) {
-        self.server.write_all(b"x").unwrap();
-        self.client.read_exact(&mut [0]).unwrap();
-    }
-}
-
-fn listen(node: &Node, address: &str) -> TcpListener {
-    let address: IpAddr = address.parse().unwrap();
-    node.host().namespace().inside(move || TcpListener::bind((address, 0))).unwrap()
-}
 
 fn start_master(lab: &Lab, protocol: Protocol, lines: &[&str]) -> Node {
     lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
     let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, lines));
     lab.wait(LIMIT, "node 1 holds the VIP", || node.has_address(protocol.vip()));
     node
-}
-
-#[track_caller]
-fn command(node: &Node, arguments: &[&str]) -> String {
-    let (status, output) = run_command(node, arguments);
-    assert_eq!(status, Some(0), "{arguments:?}: {output}");
-    output
 }
 
 /// Tests that run alone, because the daemon stops resetting after 250 ms, or because they need a guest.

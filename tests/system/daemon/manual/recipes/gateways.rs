@@ -66,6 +66,53 @@ fn a_bgp_neighbor_routes_the_vip_to_the_master() {
     wait_for_route_to(2);
 }
 
+#[test]
+fn a_draining_node_withdraws_its_route_and_keeps_its_connections() {
+    for (vip, prefix_length) in [("203.0.113.100", 32), ("2001:db8:1::100", 128)] {
+        let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-bird-").unwrap());
+        let prefix = format!("{vip}/{prefix_length}");
+        let is_ipv6 = vip.contains(':');
+        let for_family = |text: String| {
+            let text = text.replace("203.0.113.100/32", &prefix);
+            if !is_ipv6 {
+                return text;
+            }
+            let text = text.replace("local 10.0.0.", "local 2001:db8::");
+            text.replace("neighbor 10.0.0.", "neighbor 2001:db8::").replace("ipv4", "ipv6")
+        };
+        lab.bridge.ip("address add 2001:db8::254/64 dev br0 nodad");
+        let _birds = [1, 2].map(|node| {
+            let configuration = for_family(recipe(PAGE, BGP, "bird", node));
+            start_bird(&lab, lab.host(node).namespace(), directory.path(), &configuration)
+        });
+        let _router = start_bird(&lab, &lab.bridge, directory.path(), &for_family(ROUTER.to_owned()));
+        let [first, _second] = start_pair(&lab, &prefix, |node| {
+            let instance = recipe(PAGE, BGP, "conf", node).replace("203.0.113.100/32", &prefix);
+            lab.host(node)
+                .start(Program::Subject, &format!("global_defs {{\ndrain_connections 60\n}}\n{instance}"))
+        });
+        let wait_for_route_to = |node: usize| {
+            let (option, network) = if is_ipv6 { ("-6", "2001:db8::") } else { ("-4", "10.0.0.") };
+            let route = format!("{vip} via {network}{node} ");
+            lab.wait(LIMIT, &route, || {
+                lab.bridge.ip_output(&format!("{option} route show protocol bird")).starts_with(&route)
+            });
+        };
+
+        wait_for_route_to(1);
+        let listener = first.host().namespace().inside(|| TcpListener::bind((vip, 80))).unwrap();
+        let address = listener.local_addr().unwrap();
+        let client = lab.bridge.inside(|| TcpStream::connect_timeout(&address, LIMIT)).unwrap();
+        let (server, _) = listener.accept().unwrap();
+        server.set_read_timeout(Some(LIMIT)).unwrap();
+
+        assert_eq!(run_command(&first, &["switchover", "web"]).0, Some(0));
+        wait_for_route_to(2);
+        assert!(first.host().ip_output("address show dev lo").contains(&prefix));
+        exchange(&client, &server);
+    }
+}
+
 /// Sets up forwarding, the rules and conntrackd on a firewall, with their files in `directory`.
 fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
     let host = lab.host(node);
@@ -86,13 +133,13 @@ fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
     conntrackd
 }
 
-/// Sends one message in each direction over a TCP connection through the firewall.
+/// Sends one message in each direction over a TCP connection.
 fn exchange(mut client: &TcpStream, mut server: &TcpStream) {
     let mut message = [0; 4];
     client.write_all(b"ping").unwrap();
-    server.read_exact(&mut message).expect("the request passes the firewall");
+    server.read_exact(&mut message).expect("the request arrives");
     server.write_all(b"pong").unwrap();
-    client.read_exact(&mut message).expect("the response passes the firewall");
+    client.read_exact(&mut message).expect("the response arrives");
 }
 
 #[test]

@@ -1,11 +1,8 @@
 //! Resets this host's TCP connections on given addresses with `SOCK_DESTROY`, a few at a time.
 
-mod message;
-
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use message::DiagMessage;
 use netlink_packet_core::{NLM_F_DUMP, NetlinkPayload};
 use nix::errno::Errno;
 use rustc_hash::FxHashSet;
@@ -13,6 +10,7 @@ use vrrpd_host::netlink::RequestSocket;
 use vrrpd_model::units::{Family, IfIndex};
 
 use super::netlink::{NetlinkError, Requests};
+use super::sock_diag::DiagMessage;
 
 /// Number of connections that one step resets. Each sends a packet and wakes the socket's process.
 const RESETS_PER_STEP: usize = 50;
@@ -32,6 +30,8 @@ pub enum TcpResetError {
 /// not affected.
 pub struct TcpReset {
     addresses: FxHashSet<LocalAddress>,
+    /// The ports of those addresses whose connections stay.
+    excepted: FxHashSet<SocketAddr>,
     /// The address families whose sockets have yet to be listed. The last one comes first.
     families: Vec<Family>,
     /// Whether the list for that family has been requested.
@@ -75,7 +75,20 @@ impl TcpReset {
         let mut families = vec![Family::V6];
         families.extend(addresses.iter().any(|local| local.0.is_ipv4()).then_some(Family::V4));
         let (list, destroy) = (RequestSocket::open()?, Requests::new()?);
-        Ok(Self { addresses, families, is_listing: false, list, destroy, found: Vec::new() })
+        Ok(Self {
+            addresses,
+            excepted: FxHashSet::default(),
+            families,
+            is_listing: false,
+            list,
+            destroy,
+            found: Vec::new(),
+        })
+    }
+
+    /// Leaves the connections of these local addresses and ports alone.
+    pub fn except(self, ports: Vec<SocketAddr>) -> Self {
+        Self { excepted: ports.into_iter().collect(), ..self }
     }
 
     pub fn is_finished(&self) -> bool {
@@ -104,8 +117,10 @@ impl TcpReset {
         for message in self.list.receive()? {
             match message.payload {
                 NetlinkPayload::InnerMessage(socket) => {
-                    let local = LocalAddress::new(socket.local_address(), socket.interface());
-                    self.found.extend(self.addresses.contains(&local).then_some(socket));
+                    let local = LocalAddress::new(socket.local().ip(), socket.interface());
+                    if self.addresses.contains(&local) && !self.excepted.contains(&socket.local()) {
+                        self.found.push(socket);
+                    }
                 }
                 NetlinkPayload::Error(error) => return Err(error.to_io()),
                 NetlinkPayload::Done(done) if done.code < 0 => {

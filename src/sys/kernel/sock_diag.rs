@@ -1,10 +1,10 @@
 //! The `sock_diag(7)` messages that list and destroy TCP sockets.
 //!
-//! A socket's ID is returned to the kernel unchanged, and no other field of a reply is decoded. A newer kernel therefore
+//! A socket's ID is returned to the kernel unchanged, and only the fixed fields of a reply are decoded. A newer kernel therefore
 //! cannot make a socket unreadable, as it could with a complete parser.
 
 use std::convert::Infallible;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
@@ -16,20 +16,28 @@ const SOCK_DESTROY: u16 = 21;
 
 /// The TCP states in which the peer may still wait for data: `ESTABLISHED`, `FIN_WAIT1` and `CLOSE_WAIT`.
 const OPEN_STATES: u32 = 1 << 1 | 1 << 4 | 1 << 8;
+const FIN_WAIT2: u32 = 1 << 5;
+/// The TCP states in which a connection still needs the peer's segments: the open ones, `SYN_RECV`, `FIN_WAIT2`,
+/// `LAST_ACK` and `CLOSING`.
+const UNFINISHED_STATES: u32 = OPEN_STATES | 1 << 3 | FIN_WAIT2 | 1 << 9 | 1 << 11;
 
 /// Length of `struct inet_diag_sockid`: two ports, two addresses of 16 bytes, the interface and an 8-byte cookie.
 const ID_LEN: usize = 48;
 /// Offsets of that ID in a request (`struct inet_diag_req_v2`) and in a reply (`struct inet_diag_msg`).
 const ID_IN_REQUEST: usize = 8;
 const ID_IN_REPLY: usize = 4;
+/// Offset of the socket's inode number in a reply.
+const INODE_IN_REPLY: usize = 68;
 
 /// A request, or a socket in the reply to [`DiagMessage::list`].
 #[derive(Clone, Debug)]
 pub(super) struct DiagMessage {
     message_type: u16,
     family: u8,
-    /// The TCP states that a dump request selects.
+    /// The TCP states that a dump request selects, or the state of the socket in a reply.
     states: u32,
+    /// Whether no process has the socket open.
+    is_orphan: bool,
     id: [u8; ID_LEN],
 }
 
@@ -40,7 +48,18 @@ impl DiagMessage {
             Family::V4 => libc::AF_INET as u8,
             Family::V6 => libc::AF_INET6 as u8,
         };
-        Self { message_type: SOCK_DIAG_BY_FAMILY, family, states: OPEN_STATES, id: [0; ID_LEN] }
+        Self {
+            message_type: SOCK_DIAG_BY_FAMILY,
+            family,
+            states: OPEN_STATES,
+            is_orphan: false,
+            id: [0; ID_LEN],
+        }
+    }
+
+    /// Like [`Self::list`], including the connections that are being opened or closed.
+    pub(super) fn list_unfinished(family: Family) -> Self {
+        Self { states: UNFINISHED_STATES, ..Self::list(family) }
     }
 
     /// Returns a dump request that selects no socket.
@@ -54,12 +73,26 @@ impl DiagMessage {
         Self { message_type: SOCK_DESTROY, ..self }
     }
 
+    /// Whether the process has closed the socket and the peer has acknowledged all data. Such a socket can stay for a
+    /// minute, although nothing depends on it.
+    pub(super) fn is_finished(&self) -> bool {
+        self.is_orphan && self.states == FIN_WAIT2
+    }
+
     /// Returns the socket's local address. For an IPv4 connection of an IPv6 socket, that is the IPv4 address.
-    pub(super) fn local_address(&self) -> IpAddr {
+    pub(super) fn local(&self) -> SocketAddr {
+        SocketAddr::new(self.address(4), u16::from_be_bytes(self.field(0)))
+    }
+
+    pub(super) fn remote(&self) -> SocketAddr {
+        SocketAddr::new(self.address(20), u16::from_be_bytes(self.field(2)))
+    }
+
+    fn address(&self, offset: usize) -> IpAddr {
         if i32::from(self.family) == libc::AF_INET {
-            IpAddr::from(self.field::<4>(4))
+            IpAddr::from(self.field::<4>(offset))
         } else {
-            IpAddr::from(self.field::<16>(4)).to_canonical()
+            IpAddr::from(self.field::<16>(offset)).to_canonical()
         }
     }
 
@@ -95,7 +128,15 @@ impl NetlinkDeserializable for DiagMessage {
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, Infallible> {
         let id = payload.get(ID_IN_REPLY..).and_then(<[u8]>::first_chunk).copied();
         let family = payload.first().copied().unwrap_or_default();
-        Ok(Self { message_type: header.message_type, family, states: 0, id: id.unwrap_or([0; ID_LEN]) })
+        let states = payload.get(1).and_then(|state| 1_u32.checked_shl((*state).into())).unwrap_or_default();
+        let is_orphan = payload.get(INODE_IN_REPLY..).and_then(<[u8]>::first_chunk) == Some(&[0; 4]);
+        Ok(Self {
+            message_type: header.message_type,
+            family,
+            states,
+            is_orphan,
+            id: id.unwrap_or([0; ID_LEN]),
+        })
     }
 }
 

@@ -1,0 +1,119 @@
+//! Makes `vrrpd maintenance on` wait until the instances have drained their TCP connections.
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use vrrpd_control::api::{DrainRole, Instance};
+use vrrpd_control::client::{self, ClientError};
+use vrrpd_control::text::describe_drain;
+use vrrpd_model::text::visible;
+
+use super::stream::Stream;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The time between two lines of progress on a terminal, and in a pipe or file.
+const TERMINAL_INTERVAL: Duration = Duration::from_secs(2);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// How long the status may be unavailable, as it is while the VRRP process is being replaced.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// Limit on the instances that one line describes.
+const MAX_INSTANCES: usize = 3;
+
+/// The end of a drain could not be observed.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "maintenance mode is on, but connections may still be draining, because the status is unavailable: {0}"
+)]
+pub(super) struct StatusUnavailable(String);
+
+/// Waits until none of the instances or sync groups in `names` is draining; no name selects all. Returns a line that
+/// describes the end of the drain, or `None` if there was none.
+pub(super) fn wait(
+    socket: &Path,
+    names: &[String],
+    shows_progress: bool,
+) -> Result<Option<String>, StatusUnavailable> {
+    let interval = if Stream::Stderr.is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL };
+    let mut last_status = Instant::now();
+    let mut last_line: Option<Instant> = None;
+    let mut ending = Ending::default();
+    loop {
+        match draining_instances(socket, names) {
+            Ok(draining) if draining.is_empty() => return Ok(ending.describe()),
+            Ok(draining) => {
+                ending.record(&draining);
+                last_status = Instant::now();
+                if shows_progress
+                    && last_line.is_none_or(|at| at.elapsed() >= interval)
+                    && let Some(line) = progress_line(&draining)
+                {
+                    // Progress is optional, so a failed write is not an error.
+                    drop(Stream::Stderr.write(line.as_bytes()));
+                    last_line = Some(Instant::now());
+                }
+            }
+            Err(error) if last_status.elapsed() >= STATUS_TIMEOUT => return Err(error),
+            Err(_) => {}
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// What has been seen of the drains so far.
+#[derive(Default)]
+struct Ending {
+    has_drained: bool,
+    /// The connections that each instance had in the last second of its drain.
+    left_at_limit: HashMap<String, u64>,
+}
+
+impl Ending {
+    fn record(&mut self, draining: &[Instance]) {
+        self.has_drained = true;
+        for instance in draining {
+            if let Some(drain) = instance.drain.as_ref().filter(|drain| drain.seconds_left <= 1) {
+                self.left_at_limit.insert(instance.name.clone(), drain.connections.unwrap_or_default());
+            }
+        }
+    }
+
+    fn describe(&self) -> Option<String> {
+        match self.left_at_limit.values().sum::<u64>() {
+            _ if !self.has_drained => None,
+            0 => Some("The drain has ended.\n".to_owned()),
+            left => Some(format!(
+                "The drain has reached its time limit; TCP connections that were still open: {left}\n"
+            )),
+        }
+    }
+}
+
+fn draining_instances(socket: &Path, names: &[String]) -> Result<Vec<Instance>, StatusUnavailable> {
+    let unavailable = |error: ClientError| StatusUnavailable(error.to_string());
+    let node = client::status(socket, names).map_err(unavailable)?.value;
+    if let Some(error) = node.error {
+        return Err(StatusUnavailable(error.to_string()));
+    }
+
+    let mut instances = node.instances;
+    instances
+        .retain(|instance| instance.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining));
+    Ok(instances)
+}
+
+/// Returns `None` while no instance is known to have a connection.
+fn progress_line(draining: &[Instance]) -> Option<String> {
+    let mut parts = Vec::new();
+    for instance in draining {
+        if let Some(drain) = instance.drain.as_ref().filter(|drain| drain.connections > Some(0)) {
+            parts.push(format!("{} is {}", instance.name, describe_drain(drain)));
+        }
+    }
+    if parts.len() > MAX_INSTANCES {
+        let more = parts.split_off(MAX_INSTANCES).len();
+        parts.push(format!("and {more} more"));
+    }
+    (!parts.is_empty()).then(|| format!("{}\n", visible(&parts.join("; "))))
+}

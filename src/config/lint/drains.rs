@@ -1,0 +1,69 @@
+//! Lints for `drain_connections`.
+
+use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
+
+use super::Finding;
+
+pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    for instance in model.instances.iter().filter(|instance| instance.drain_connections.is_some()) {
+        let name = &instance.name;
+        let mut add = |code, text| {
+            let name = name.clone();
+            found.push(Finding { code, block: "vrrp_instance", name, keyword: "drain_connections", text });
+        };
+
+        let scope = match DrainScope::of(instance, model, &[]) {
+            Ok(scope) => scope,
+            Err(obstacle) => {
+                let text = format!("`drain_connections` has no effect on `{name}`, because {obstacle}");
+                add("drain-without-effect", text);
+                continue;
+            }
+        };
+
+        if let Some(text) = omitted_connections(instance, &scope) {
+            add("drain-incomplete", text);
+        }
+        if !instance.routes.is_empty() || !instance.rules.is_empty() {
+            let text = format!(
+                "a node that drains `{name}` has removed its virtual routes and rules, so a client that it can reach \
+                 only through them hangs; make such routes static, or remove `drain_connections`"
+            );
+            add("drain-without-routes", text);
+        }
+        if let Some(check) = role_check(instance, model) {
+            let text = format!(
+                "`{name}` tracks `{check}`, which has `selects_role`, but a drain keeps clients on the node that has \
+                 lost the role; remove `drain_connections` from this instance"
+            );
+            add("drain-with-role", text);
+        }
+    }
+}
+
+/// Describes the first VIP or port that the drain does not cover. Clients do not connect to a link-local VIP.
+fn omitted_connections(instance: &VrrpInstance, scope: &DrainScope) -> Option<String> {
+    let name = &instance.name;
+    if let Some(server) = scope.balanced().first() {
+        return Some(format!(
+            "`drain_connections` of `{name}` does not cover the virtual server {server}, whose connections survive a \
+             move only with `lvs_sync_daemon`"
+        ));
+    }
+
+    let elsewhere =
+        instance.all_addresses().find(|vip| vip.dev.is_some() && vip.dev != instance.interface)?;
+    Some(format!(
+        "`drain_connections` of `{name}` does not cover the VIP {}, which is not on the instance's interface",
+        elsewhere.prefix.address()
+    ))
+}
+
+/// Returns the name of a tracked script or file that has `selects_role`.
+fn role_check<'m>(instance: &'m VrrpInstance, model: &Model) -> Option<&'m str> {
+    let roles = &model.role_checks;
+    let script =
+        instance.track_scripts.iter().map(|script| &script.name).find(|name| roles.scripts.contains(*name));
+    let file = instance.track_files.iter().map(|file| &file.name).find(|name| roles.files.contains(*name));
+    script.or(file).map(String::as_str)
+}

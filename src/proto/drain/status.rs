@@ -1,0 +1,32 @@
+//! The state of a drain, for status output and for a restarted VRRP process.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::units::{Instant, MacAddr};
+
+/// What an instance does for the connections that began before the last move of its VIPs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DrainStatus {
+    /// This node was MASTER, and still serves its connections.
+    Draining {
+        until: Instant,
+        /// `None` until the connections have been counted.
+        connections: Option<u64>,
+    },
+    /// This node is MASTER, and forwards the segments of its predecessor's connections.
+    Forwarding {
+        until: Instant,
+        /// `None` after a restart of the VRRP process.
+        predecessor: Option<IpAddr>,
+    },
+}
+
+/// A VIP that a previous VRRP process was draining or forwarding. It is read from the kernel, so no file stores it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SavedDrain {
+    pub vip: IpAddr,
+    pub until: Instant,
+    /// The predecessor's MAC address; `None` if the VIP is on `lo`.
+    pub forwards_to: Option<MacAddr>,
+}

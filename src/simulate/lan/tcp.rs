@@ -1,0 +1,138 @@
+//! A host's TCP connections, and the kernel state of `drain_connections` that decides where their segments go.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::units::{Instant, MacAddr};
+use vrrpd_proto::drain::{DrainTarget, SavedDrain};
+use vrrpd_proto::engine::InstanceId;
+
+/// A TCP connection of a simulated client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Connection {
+    pub(super) vip: IpAddr,
+    pub(super) number: u64,
+    /// The host that has accepted the connection.
+    pub(super) host: usize,
+}
+
+impl Connection {
+    /// Returns the number of the host that has accepted the connection.
+    pub fn host(self) -> usize {
+        self.host
+    }
+}
+
+/// What happens to a segment of a [`Connection`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SegmentOutcome {
+    Delivered,
+    /// Nothing replies, so the client would retransmit the segment.
+    Lost,
+    /// The client has received a reset, in reply to this segment or before.
+    Reset,
+}
+
+/// The rules of one instance for the segments of unknown connections.
+#[derive(Debug)]
+pub(super) struct Rules {
+    pub(super) target: Arc<DrainTarget>,
+    /// `None` drops the segments.
+    pub(super) forward_to: Option<MacAddr>,
+    pub(super) until: Instant,
+}
+
+/// The TCP state of one host. All times are on the simulation clock.
+#[derive(Debug, Default)]
+pub(super) struct Tcp {
+    open: BTreeSet<Connection>,
+    /// The connections whose clients this host has sent a reset.
+    reset: BTreeSet<Connection>,
+    /// The VIPs on `lo`, each with the end of its lifetime.
+    loopback: BTreeMap<IpAddr, Instant>,
+    rules: BTreeMap<InstanceId, Rules>,
+}
+
+impl Tcp {
+    pub(super) fn accept(&mut self, connection: Connection) {
+        self.open.insert(connection);
+    }
+
+    pub(super) fn close(&mut self, connection: Connection) {
+        self.open.remove(&connection);
+    }
+
+    pub(super) fn has(&self, connection: Connection) -> bool {
+        self.open.contains(&connection)
+    }
+
+    pub(super) fn has_reset(&self, connection: Connection) -> bool {
+        self.reset.contains(&connection)
+    }
+
+    pub(super) fn count(&self, target: &DrainTarget) -> u64 {
+        self.open.iter().filter(|connection| target.vips().contains(&connection.vip)).count() as u64
+    }
+
+    /// Closes the connections of `vip`. The clients learn of it only if `is_sent`, which needs the address.
+    pub(super) fn reset(&mut self, vip: IpAddr, is_sent: bool) {
+        if is_sent {
+            self.reset.extend(self.open.iter().filter(|connection| connection.vip == vip));
+        }
+        self.open.retain(|connection| connection.vip != vip);
+    }
+
+    pub(super) fn add_to_loopback(&mut self, target: &DrainTarget, until: Instant) {
+        self.loopback.extend(target.vips().iter().map(|vip| (*vip, until)));
+    }
+
+    pub(super) fn remove_from_loopback(&mut self, target: &DrainTarget) {
+        self.loopback.retain(|vip, _| !target.vips().contains(vip));
+    }
+
+    pub(super) fn is_on_loopback(&self, now: Instant, vip: IpAddr) -> bool {
+        self.loopback.get(&vip).is_some_and(|until| now < *until)
+    }
+
+    pub(super) fn set_rules(&mut self, instance: InstanceId, rules: Option<Rules>) {
+        match rules {
+            Some(rules) => self.rules.insert(instance, rules),
+            None => self.rules.remove(&instance),
+        };
+    }
+
+    /// Returns the rules for `vip` that have not expired.
+    pub(super) fn rules_for(&self, now: Instant, vip: IpAddr) -> Option<&Rules> {
+        self.rules.values().find(|rules| now < rules.until && rules.target.vips().contains(&vip))
+    }
+
+    /// Whether the daemon has left any address or rule, expired or not.
+    pub(super) fn has_drain_state(&self) -> bool {
+        !self.loopback.is_empty() || !self.rules.is_empty()
+    }
+
+    /// Returns what a new VRRP process finds in the kernel, by the host's clock, and takes over.
+    pub(super) fn take_saved(&mut self, now: Instant, clock_lag: Duration) -> Vec<SavedDrain> {
+        let mut saved = Vec::new();
+        for (vip, until) in std::mem::take(&mut self.loopback) {
+            saved.push(SavedDrain { vip, until, forwards_to: None });
+        }
+        for Rules { target, forward_to, until } in std::mem::take(&mut self.rules).into_values() {
+            if forward_to.is_some() {
+                saved.extend(target.vips().iter().map(|&vip| SavedDrain {
+                    vip,
+                    until,
+                    forwards_to: forward_to,
+                }));
+            }
+        }
+
+        saved.retain(|drain| now < drain.until);
+        for drain in &mut saved {
+            drain.until = drain.until - clock_lag;
+        }
+        saved
+    }
+}

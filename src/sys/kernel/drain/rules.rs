@@ -1,0 +1,217 @@
+//! Keeps the netdev table in step with the instances that drain or forward. It runs on the firewall thread.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc::UnboundedSender;
+use tracing::warn;
+use vrrpd_model::config::FirewallTable;
+use vrrpd_model::units::{IfIndex, Instant, MacAddr};
+use vrrpd_proto::drain::{DrainTarget, NextHop};
+use vrrpd_proto::engine::InstanceId;
+
+use super::ruleset::MAX_CONNECTIONS;
+use super::table::{DrainTable, Policy};
+use super::{connections, neighbor};
+use crate::kernel::{SelectedRoute, now, route_to};
+
+/// The interval at which the table is checked for an overflow, and for its removal by another process.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A request to the firewall thread.
+#[derive(Debug)]
+pub(in crate::kernel) enum RuleChange {
+    CheckSupport,
+    /// Sorts the segments of an instance until the given time. Unknown ones are dropped unless `to` is set.
+    Sort {
+        instance: InstanceId,
+        target: Arc<DrainTarget>,
+        to: Option<NextHop>,
+        until: Instant,
+    },
+    Remove(InstanceId),
+}
+
+/// A result from the firewall thread.
+#[derive(Debug)]
+pub enum DrainReport {
+    /// Whether the kernel accepts the rules.
+    Support(io::Result<()>),
+    /// An instance does not forward, although it was to do so until the given time.
+    NotForwarding { instance: InstanceId, until: Instant },
+}
+
+struct Entry {
+    target: Arc<DrainTarget>,
+    forward_to: Option<MacAddr>,
+    until: Instant,
+}
+
+pub(in crate::kernel) struct DrainRules {
+    settings: FirewallTable,
+    /// The socket stays open, because closing it waits for the kernel's pending work.
+    table: Option<DrainTable>,
+    entries: BTreeMap<InstanceId, Entry>,
+    /// The predecessors that the current batch of changes has resolved; `None` for one that does not reply.
+    neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
+    is_outdated: bool,
+    next_check: Instant,
+    reports: UnboundedSender<DrainReport>,
+}
+
+impl DrainRules {
+    /// Creates the state without accessing the kernel.
+    pub(in crate::kernel) fn new(settings: FirewallTable, reports: UnboundedSender<DrainReport>) -> Self {
+        Self {
+            settings,
+            table: None,
+            entries: BTreeMap::new(),
+            neighbors: HashMap::new(),
+            is_outdated: false,
+            next_check: Instant::ZERO,
+            reports,
+        }
+    }
+
+    /// Follows a change of the firewall table's name, unless the table is in use.
+    pub(in crate::kernel) fn reconfigure(&mut self, settings: &FirewallTable) {
+        self.settings = settings.clone();
+        if self.entries.is_empty() && !self.is_outdated {
+            self.table = None;
+        }
+    }
+
+    /// Records a change, which [`Self::apply`] sends to the kernel.
+    pub(in crate::kernel) fn change(&mut self, change: RuleChange) {
+        match change {
+            RuleChange::CheckSupport => {
+                let result = open(&mut self.table, &self.settings).and_then(DrainTable::check_support);
+                self.report(DrainReport::Support(result));
+            }
+            RuleChange::Sort { instance, target, to, until } => {
+                self.is_outdated = true;
+                let forward_to = to.and_then(|to| self.resolve(&target, to));
+                if to.is_some() && forward_to.is_none() {
+                    self.entries.remove(&instance);
+                    self.report(DrainReport::NotForwarding { instance, until });
+                } else {
+                    self.entries.insert(instance, Entry { target, forward_to, until });
+                }
+            }
+            RuleChange::Remove(instance) => self.is_outdated |= self.entries.remove(&instance).is_some(),
+        }
+    }
+
+    /// Makes the next [`Self::apply`] delete a table that no instance needs, such as that of an earlier process.
+    pub(in crate::kernel) fn sweep(&mut self) {
+        self.is_outdated |= self.table.is_some();
+    }
+
+    /// Makes the next [`Self::apply`] delete the table.
+    pub(in crate::kernel) fn clear(&mut self) {
+        self.is_outdated |= !self.entries.is_empty();
+        self.entries.clear();
+    }
+
+    fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
+        let address = match to {
+            NextHop::Installed(mac) => return Some(mac),
+            NextHop::Address(address) => address,
+        };
+        let resolve = || match neighbor::resolve(target.interface(), address) {
+            Ok(mac) => Some(mac),
+            Err(error) => {
+                warn!("cannot forward TCP connections to {address} on {}: {error}", target.interface_name());
+                None
+            }
+        };
+        *self.neighbors.entry((target.interface(), address)).or_insert_with(resolve)
+    }
+
+    /// Brings the table up to date. After a failure the table is deleted, so that no wrong segment is forwarded.
+    pub(in crate::kernel) fn apply(&mut self) {
+        self.neighbors.clear();
+        if !std::mem::take(&mut self.is_outdated) {
+            return;
+        }
+        self.next_check = now() + CHECK_INTERVAL;
+
+        if !self.entries.is_empty()
+            && let Err(error) = self.install()
+        {
+            warn!(
+                "cannot install the nftables rules of `drain_connections`, so no connection is forwarded: {error}"
+            );
+            for (instance, entry) in std::mem::take(&mut self.entries) {
+                if entry.forward_to.is_some() {
+                    self.report(DrainReport::NotForwarding { instance, until: entry.until });
+                }
+            }
+        }
+        if self.entries.is_empty()
+            && let Some(Err(error)) = self.table.as_mut().map(DrainTable::remove)
+        {
+            warn!("cannot remove the nftables table of `drain_connections`: {error}");
+        }
+    }
+
+    /// Existing connections are listed after the recording of new ones has begun, and before any segment is sorted.
+    fn install(&mut self) -> io::Result<()> {
+        let table = open(&mut self.table, &self.settings)?;
+        let mut policies = Vec::new();
+        for Entry { target, forward_to, until } in self.entries.values() {
+            policies.push(Policy { target, forward_to: *forward_to, until: *until });
+        }
+
+        let mut new_vips = table.record_connections(&policies)?;
+        // A node without the VIP has no connections, and its takeover need not wait for the list.
+        new_vips.retain(|vip| route_to(*vip, None) == Some(SelectedRoute::Local));
+        if !new_vips.is_empty() {
+            table.add_connections(&connections::list(&new_vips)?)?;
+        }
+        table.set_policies(&policies)
+    }
+
+    /// Returns when to call [`Self::check`]; `None` means never.
+    pub(in crate::kernel) fn deadline(&self) -> Option<Instant> {
+        (!self.entries.is_empty()).then_some(self.next_check)
+    }
+
+    /// Restores a table that another process has deleted, and reports the instances whose forwarding has stopped.
+    pub(in crate::kernel) fn check(&mut self) {
+        self.next_check = now() + CHECK_INTERVAL;
+        let Some(table) = &mut self.table else { return };
+        if !table.exists() {
+            warn!("another process removed the nftables table of `drain_connections`; restoring it");
+            self.is_outdated = true;
+            return self.apply();
+        }
+
+        let overflowed = table.overflowed_vips().unwrap_or_default();
+        for (&instance, entry) in &self.entries {
+            if entry.forward_to.is_some()
+                && let Some(vip) = entry.target.vips().iter().find(|vip| overflowed.contains(vip))
+            {
+                warn!(
+                    "stopped forwarding the TCP connections of {vip} after {MAX_CONNECTIONS} new connections"
+                );
+                self.report(DrainReport::NotForwarding { instance, until: entry.until });
+            }
+        }
+    }
+
+    fn report(&self, report: DrainReport) {
+        // The receiver is gone only while the process exits.
+        drop(self.reports.send(report));
+    }
+}
+
+fn open<'t>(table: &'t mut Option<DrainTable>, settings: &FirewallTable) -> io::Result<&'t mut DrainTable> {
+    Ok(match table {
+        Some(table) => table,
+        none => none.insert(DrainTable::open(settings)?),
+    })
+}

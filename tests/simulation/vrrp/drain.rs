@@ -1,0 +1,296 @@
+//! `drain_connections`, judged by the TCP connections of a simulated client.
+
+use std::time::Duration;
+
+use vrrpd_proto::engine::OperatorAction;
+use vrrpd_simulate::lan::{Connection, HostState, SegmentOutcome};
+
+use super::harness::conf::{ms, secs};
+use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
+use super::harness::models::{address, model};
+
+const KEYWORD: &str = "drain_connections 30";
+/// The time between two segments of a connection.
+const STEP: Duration = ms(10);
+/// The longest time for which a healthy connection may lose its segments. TCP retransmits them.
+const MAX_STALL: Duration = ms(50);
+
+/// A pair in which node 0 is MASTER, with a client that opens a connection at every step.
+struct Site {
+    cluster: Cluster,
+    description: String,
+    /// The connections that must not break, each with the time for which its segments have been lost.
+    connections: Vec<(Connection, Duration)>,
+}
+
+impl Site {
+    fn start(priorities: [u8; 2], is_group: bool, lines: &str) -> Self {
+        let configuration = if is_group { grouped } else { single };
+        let description = format!("priorities {priorities:?}, group {is_group}, lines {lines:?}");
+        let mut cluster = Cluster::start(1, &priorities.map(|priority| configuration(priority, lines)));
+        cluster.lan.add_client(address(51), Vec::new());
+        cluster.lan.resolve(address(51));
+        cluster.lan.run_for(secs(1));
+        Self { cluster, description, connections: Vec::new() }
+    }
+
+    fn plain() -> Self {
+        Self::start([150, 100], false, KEYWORD)
+    }
+
+    /// Returns a site for each combination of the settings that change how the VIP moves.
+    fn variants() -> Vec<Self> {
+        let mut sites = Vec::new();
+        for priorities in [[150, 100], [254, 253]] {
+            for is_group in [false, true] {
+                for lines in ["", "fast_handover", "use_vmac", "use_vmac\nfast_handover", "version 3"] {
+                    for preemption in ["", "nopreempt"] {
+                        sites.push(Self::start(
+                            priorities,
+                            is_group,
+                            &format!("{KEYWORD}\n{lines}\n{preemption}"),
+                        ));
+                    }
+                }
+            }
+        }
+        sites
+    }
+
+    fn connect(&mut self) -> Connection {
+        self.cluster
+            .lan
+            .connect(address(51))
+            .unwrap_or_else(|| panic!("no host accepts: {}", self.description))
+    }
+
+    /// Runs for `time`, and asserts that no connection is reset or stalls.
+    #[track_caller]
+    fn run_with_traffic(&mut self, time: Duration) {
+        let end = self.cluster.lan.now() + time;
+        while self.cluster.lan.now() < end {
+            self.connections.extend(self.cluster.lan.connect(address(51)).map(|new| (new, Duration::ZERO)));
+            self.cluster.lan.run_for(STEP);
+            for (connection, stall) in &mut self.connections {
+                let outcome = self.cluster.lan.segment_outcome(*connection);
+                *stall = if outcome == SegmentOutcome::Lost { *stall + STEP } else { Duration::ZERO };
+                let is_broken = outcome == SegmentOutcome::Reset || *stall > MAX_STALL;
+                assert!(!is_broken, "{connection:?} is {outcome:?}: {}", self.description);
+            }
+        }
+    }
+
+    fn close_all(&mut self) {
+        for (connection, _) in self.connections.drain(..) {
+            self.cluster.lan.disconnect(connection);
+        }
+    }
+
+    #[track_caller]
+    fn assert_master(&mut self, node: usize) {
+        assert_eq!(self.cluster.holders(51), [node], "{}", self.description);
+        let connection = self.connect();
+        assert_eq!(connection.host(), node, "{}", self.description);
+        self.cluster.lan.disconnect(connection);
+    }
+
+    fn outcome_after(&mut self, time: Duration, connection: Connection) -> SegmentOutcome {
+        self.cluster.lan.run_for(time);
+        self.cluster.lan.segment_outcome(connection)
+    }
+
+    fn has_drain_state(&self) -> [bool; 2] {
+        [0, 1].map(|node| self.cluster.lan.hosts()[node].has_drain_state())
+    }
+
+    fn is_stopped(&self, node: usize) -> bool {
+        self.cluster.lan.hosts()[node].state() == HostState::Stopped
+    }
+}
+
+#[test]
+fn no_connection_breaks_in_a_move_and_a_move_back_during_the_drain() {
+    for mut site in Site::variants() {
+        site.run_with_traffic(ms(100));
+        site.cluster.send(0, SWITCHOVER);
+        site.run_with_traffic(secs(5));
+        site.assert_master(1);
+
+        site.cluster.send(1, MAINTENANCE);
+        site.run_with_traffic(secs(5));
+        site.assert_master(0);
+
+        site.close_all();
+        site.cluster.lan.run_for(secs(1));
+        assert_eq!(site.has_drain_state(), [true, false], "only the master forwards: {}", site.description);
+        site.cluster.lan.run_for(secs(30));
+        assert_eq!(site.has_drain_state(), [false, false], "{}", site.description);
+    }
+}
+
+#[test]
+fn a_stop_waits_for_the_last_connection_and_the_failback_breaks_none() {
+    for mut site in Site::variants() {
+        site.run_with_traffic(ms(100));
+        site.cluster.lan.stop(0).unwrap();
+        site.run_with_traffic(secs(3));
+        site.assert_master(1);
+        assert!(!site.is_stopped(0), "{}", site.description);
+
+        site.close_all();
+        site.run_with_traffic(ms(300));
+        assert!(site.is_stopped(0) && !site.has_drain_state()[0], "{}", site.description);
+
+        site.cluster.lan.start(0).unwrap();
+        site.run_with_traffic(secs(5));
+    }
+}
+
+#[test]
+fn without_the_keyword_a_switchover_breaks_the_connections() {
+    let mut site = Site::start([150, 100], false, "");
+    let connection = site.connect();
+    site.cluster.send(0, SWITCHOVER);
+    assert_eq!(site.outcome_after(secs(5), connection), SegmentOutcome::Reset);
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
+
+#[test]
+fn a_drain_resets_what_is_left_when_its_time_is_up() {
+    let mut site = Site::plain();
+    let connection = site.connect();
+    site.cluster.send(0, SWITCHOVER);
+    while site.cluster.holders(51) != [1] {
+        site.cluster.lan.run_for(STEP);
+    }
+    assert_eq!(site.outcome_after(ms(29_700), connection), SegmentOutcome::Delivered);
+    assert_eq!(site.outcome_after(ms(100), connection), SegmentOutcome::Reset);
+    site.cluster.lan.run_for(ms(300));
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
+
+#[test]
+fn a_stop_waits_for_at_most_20_seconds() {
+    for is_already_draining in [false, true] {
+        let mut site = Site::plain();
+        let connection = site.connect();
+        if is_already_draining {
+            site.cluster.send(0, MAINTENANCE);
+            site.cluster.lan.run_for(secs(5));
+        }
+        site.cluster.lan.stop(0).unwrap();
+        assert_eq!(site.outcome_after(secs(19), connection), SegmentOutcome::Delivered);
+        assert_eq!(site.outcome_after(secs(1), connection), SegmentOutcome::Reset);
+        assert!(site.is_stopped(0));
+    }
+}
+
+#[test]
+fn a_stop_without_a_successor_does_not_drain() {
+    for mut site in Site::variants() {
+        site.cluster.lan.crash(1).unwrap();
+        let connection = site.connect();
+        site.cluster.lan.stop(0).unwrap();
+        assert_eq!(site.outcome_after(ms(1500), connection), SegmentOutcome::Reset, "{}", site.description);
+        assert!(site.is_stopped(0) && !site.has_drain_state()[0], "{}", site.description);
+    }
+}
+
+#[test]
+fn a_switchover_that_no_node_takes_over_breaks_no_connection() {
+    for mut site in Site::variants() {
+        site.cluster.lan.crash(1).unwrap();
+        site.run_with_traffic(ms(100));
+        site.cluster.send(0, SWITCHOVER);
+        site.run_with_traffic(secs(6));
+        site.assert_master(0);
+        assert!(!site.has_drain_state()[0], "{}", site.description);
+    }
+}
+
+#[test]
+fn a_master_that_leaves_after_a_failure_or_with_release_resets_its_connections() {
+    let departures: [(&str, fn(&mut Cluster)); 5] = [
+        ("a lower priority", |cluster| cluster.set_penalty(0, 100)),
+        ("FAULT", |cluster| cluster.set_penalty(0, 254)),
+        ("a removed instance", |cluster| cluster.lan.reload(0, model("")).unwrap()),
+        ("--release", |cluster| cluster.send(0, OperatorAction::SwitchOver { release: true })),
+        ("--release --force", |cluster| {
+            cluster.send(0, OperatorAction::EnterMaintenance { release: true, force: true })
+        }),
+    ];
+    for (name, depart) in departures {
+        for is_group in [false, true] {
+            for lines in ["", "fast_handover"] {
+                let mut site = Site::start([150, 100], is_group, &format!("{KEYWORD}\n{lines}"));
+                let connection = site.connect();
+                depart(&mut site.cluster);
+                assert_eq!(
+                    site.outcome_after(secs(5), connection),
+                    SegmentOutcome::Reset,
+                    "{name}: {}",
+                    site.description
+                );
+                assert!(!site.has_drain_state()[0], "{name}: {}", site.description);
+                site.assert_master(1);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_master_that_fell_silent_gets_no_forwarded_segments() {
+    let mut site = Site::plain();
+    let connection = site.connect();
+    site.cluster.lan.pause(0).unwrap();
+    assert_eq!(site.outcome_after(secs(4), connection), SegmentOutcome::Reset);
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
+
+#[test]
+fn a_draining_node_takes_over_from_a_crashed_successor_and_keeps_its_connections() {
+    let mut site = Site::plain();
+    let own = site.connect();
+    site.cluster.send(0, SWITCHOVER);
+    site.cluster.lan.run_for(secs(5));
+    let of_successor = site.connect();
+
+    site.cluster.lan.crash(1).unwrap();
+    assert_eq!(site.outcome_after(secs(4), own), SegmentOutcome::Delivered);
+    assert_eq!(site.cluster.lan.segment_outcome(of_successor), SegmentOutcome::Reset);
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
+
+#[test]
+fn an_upgrade_of_either_node_continues_the_drain_without_extending_it() {
+    let mut site = Site::plain();
+    site.run_with_traffic(ms(100));
+    site.cluster.send(0, MAINTENANCE);
+    site.run_with_traffic(secs(5));
+    for node in [0, 1] {
+        site.cluster.lan.upgrade(node).unwrap();
+        site.run_with_traffic(secs(1));
+    }
+
+    let (oldest, _) = site.connections[0];
+    assert_eq!(site.outcome_after(secs(24), oldest), SegmentOutcome::Delivered);
+    assert_eq!(site.outcome_after(secs(3), oldest), SegmentOutcome::Reset);
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
+
+#[test]
+fn a_reload_ends_the_drain_only_if_it_removes_the_keyword() {
+    let mut site = Site::plain();
+    let connection = site.connect();
+    site.cluster.send(0, SWITCHOVER);
+    site.cluster.lan.run_for(secs(5));
+
+    site.cluster.lan.reload(0, model(&single(140, KEYWORD))).unwrap();
+    site.cluster.lan.reload(1, model(&single(110, KEYWORD))).unwrap();
+    assert_eq!(site.outcome_after(secs(1), connection), SegmentOutcome::Delivered);
+
+    site.cluster.lan.reload(0, model(&single(140, ""))).unwrap();
+    site.cluster.lan.reload(1, model(&single(110, ""))).unwrap();
+    assert_eq!(site.outcome_after(STEP, connection), SegmentOutcome::Reset);
+    assert_eq!(site.has_drain_state(), [false, false]);
+}
