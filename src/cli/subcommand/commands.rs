@@ -14,8 +14,9 @@ pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
     /// With preemption or fast_handover, and no services, the other node takes over before this one releases the VIPs.
-    /// Established TCP connections to this node do not move with them, and may hang. The VIPs stay on the other node until it
-    /// stops advertising, resigns or lowers its priority, the time given with --for has passed, or this host reboots.
+    /// Established TCP connections to this node break and may hang, unless the instance has drain_connections. The VIPs stay
+    /// on the other node until it stops advertising, resigns or lowers its priority, the time given with --for has passed, or
+    /// this host reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop here or to start there.
@@ -46,7 +47,8 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// `on` hands the VIPs to another node and keeps them off this one, even if all other nodes fail. Maintenance survives
     /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
-    /// priority indicates failing health checks, or if a service fails to stop here or to start there.
+    /// priority indicates failing health checks, or if a service fails to stop here or to start there. With drain_connections, the
+    /// command then waits until this node's TCP connections have ended.
     ///
     /// `off` lets the instances take part in elections again. With `nodes`, it needs --force if that would cause a split
     /// brain or drop a VIP.
@@ -65,7 +67,7 @@ pub(in crate::cli) enum CommandArgs {
         /// Leave maintenance at the next reboot
         #[arg(long, conflicts_with = "lasts")]
         until_boot: bool,
-        /// Release the VIPs immediately, which is faster but leaves a gap
+        /// Release the VIPs immediately, which is faster but leaves a gap and drains no connection
         #[arg(long)]
         release: bool,
         /// Enter maintenance even if no node takes over, its health checks seem to be failing, or a service fails

@@ -219,7 +219,7 @@ mod tests {
         rules.header.family = AddressFamily::Decnet;
         let request = RouteNetlinkMessage::GetRule(rules);
         let mut socket = RequestSocket::open().unwrap();
-        let refused = socket.dump_once(request.clone()).unwrap_err();
+        let refused = socket.dump_once(request.clone(), drop).unwrap_err();
         assert_eq!(refused.raw_os_error(), Some(libc::EAFNOSUPPORT));
         assert_eq!(socket.dump(&request).unwrap(), []);
     }

@@ -64,17 +64,31 @@ pub enum NextHop {
 /// An action for one instance. It is performed in order with the instance's other actions.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DrainAction {
-    /// Forward the segments of unknown connections until the given time. The instance's later actions must wait for the
-    /// rules.
-    Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant },
-    /// Add the VIPs to `lo` until the given time, without answering ARP for them. Drop the segments of unknown
-    /// connections: they belong to the successor, and arrive here while a switch moves or floods a virtual MAC address.
-    Keep { target: Arc<DrainTarget>, until: Instant },
+    /// Forward the segments of unknown connections until the given time, and end [`Self::DropMisdirected`]. The
+    /// instance's later actions must wait for the rules.
+    Forward {
+        target: Arc<DrainTarget>,
+        to: NextHop,
+        until: Instant,
+    },
+    StopForwarding,
+    /// Add the VIPs to `lo` until the given time, without answering ARP for them.
+    Keep {
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
+    /// Drop the segments that are sent to a virtual MAC address, until the given time. They belong to the successor, and
+    /// the kernel would reset their connections. They arrive when a switch floods them, and when this node advertises
+    /// again.
+    DropMisdirected {
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
     /// Reset the connections, ahead of the queued removal of the VIPs.
     Reset(Arc<DrainTarget>),
     /// Remove the addresses that [`Self::Keep`] has added.
     RemoveFromLoopback(Arc<DrainTarget>),
-    /// Remove the instance's rules of [`Self::Forward`] or [`Self::Keep`].
+    /// Remove the instance's rules of [`Self::Forward`] and [`Self::DropMisdirected`].
     RemoveRules,
 }
 

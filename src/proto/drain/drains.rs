@@ -18,10 +18,11 @@ use crate::vrrp::InstanceId;
 const RESET_MARGIN: Duration = Duration::from_millis(250);
 /// How long after the successor's first advert new connections can still arrive here.
 const SETTLE_TIME: Duration = Duration::from_millis(500);
-/// The shortest pause between two counts of the connections.
-const COUNT_INTERVAL: Duration = Duration::from_millis(250);
-/// The pause between two counts is at least this multiple of their duration, because each visits every connection.
+/// The pause between two counts of the connections is this multiple of their duration, because each visits every
+/// connection of the host.
 const PAUSE_PER_COUNT: u32 = 10;
+const MIN_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 /// What a drain needs from the configuration of its instance.
 #[derive(Clone, Debug)]
@@ -64,8 +65,41 @@ struct Entry {
 
 #[derive(Clone, Copy, Debug)]
 enum Role {
-    Draining { successor: Successor, connections: Option<u64> },
+    Draining {
+        successor: Successor,
+        connections: Option<u64>,
+        /// The forwarding of the former master, which continues until its clients have moved to the successor.
+        forwarding: Option<Forwarding>,
+    },
     Forwarding(NextHop),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Forwarding {
+    to: NextHop,
+    until: Instant,
+}
+
+impl Entry {
+    fn forwarding(&self) -> Option<Forwarding> {
+        match self.role {
+            Role::Draining { forwarding, .. } => forwarding,
+            Role::Forwarding(to) => Some(Forwarding { to, until: self.until }),
+        }
+    }
+
+    /// Returns when a draining instance stops forwarding, if that is known.
+    fn end_of_forwarding(&self) -> Option<Instant> {
+        match self.role {
+            Role::Draining { successor: Successor::SettledAt(at), forwarding: Some(_), .. } => Some(at),
+            Role::Draining { .. } | Role::Forwarding(_) => None,
+        }
+    }
+
+    fn drop_misdirected(&self) -> Action {
+        self.settings
+            .action(DrainAction::DropMisdirected { target: self.settings.target.clone(), until: self.until })
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -112,6 +146,9 @@ impl Drains {
             info!(instance = %settings.name, "forwarding the TCP connections of {predecessor} for {seconds} s");
             let until = now + settings.time;
             self.forward(settings, NextHop::Address(predecessor), until, out);
+        } else if let Some(Forwarding { to, until }) = before.as_ref().and_then(Entry::forwarding) {
+            // No other node has taken over, so an earlier predecessor may still be draining.
+            self.forward(settings, to, until, out);
         } else if before.is_some() {
             out.push(settings.action(DrainAction::RemoveRules));
         }
@@ -194,8 +231,14 @@ impl Drains {
         out: &mut Vec<Action>,
     ) {
         out.push(settings.action(DrainAction::Keep { target: settings.target.clone(), until }));
-        let role = Role::Draining { successor, connections: None };
-        self.entries.insert(settings.id, Entry { settings, until, role });
+        let forwarding = self.entries.get(&settings.id).and_then(Entry::forwarding);
+        let entry =
+            Entry { settings, until, role: Role::Draining { successor, connections: None, forwarding } };
+        if matches!(successor, Successor::SettledAt(_)) {
+            out.push(entry.drop_misdirected());
+        }
+
+        self.entries.insert(entry.settings.id, entry);
         if matches!(self.counting, Counting::Idle) {
             self.counting = Counting::DueAt(now);
         }
@@ -222,9 +265,12 @@ impl Drains {
     }
 
     /// Records the first advert of another master.
-    pub(crate) fn record_successor(&mut self, now: Instant, id: InstanceId) {
-        if let Some(Entry { role: Role::Draining { successor, .. }, .. }) = self.entries.get_mut(&id) {
+    pub(crate) fn record_successor(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
+        if let Some(entry) = self.entries.get_mut(&id)
+            && let Role::Draining { successor, .. } = &mut entry.role
+        {
             *successor = Successor::SettledAt(now + SETTLE_TIME);
+            out.push(entry.drop_misdirected());
         }
     }
 
@@ -251,11 +297,12 @@ impl Drains {
 
     fn record_counts(&mut self, now: Instant, counts: &[ConnectionCount], out: &mut Vec<Action>) {
         let Counting::RunningSince(started) = self.counting else { return };
-        self.counting = Counting::DueAt(now + COUNT_INTERVAL.max(now.since(started) * PAUSE_PER_COUNT));
+        self.counting =
+            Counting::DueAt(now + (now.since(started) * PAUSE_PER_COUNT).clamp(MIN_PAUSE, MAX_PAUSE));
 
         for count in counts {
             let Some(entry) = self.entries.get_mut(&count.instance) else { continue };
-            let Role::Draining { successor, connections } = &mut entry.role else { continue };
+            let Role::Draining { successor, connections, .. } = &mut entry.role else { continue };
             *connections = Some(count.connections);
             if count.connections == 0 && matches!(*successor, Successor::SettledAt(at) if at <= started) {
                 self.end(count.instance, "no connection is left", out);
@@ -267,10 +314,17 @@ impl Drains {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let count = if let Counting::DueAt(at) = self.counting { Some(at) } else { None };
         let end = self.entries.values().map(|entry| self.limit(entry).at).min();
-        Instant::earliest(&[count, end])
+        let end_of_forwarding = self.entries.values().filter_map(Entry::end_of_forwarding).min();
+        Instant::earliest(&[count, end, end_of_forwarding])
     }
 
     pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
+        self.end_expired(now, out);
+        self.stop_forwarding(now, out);
+        self.count_if_due(now, out);
+    }
+
+    fn end_expired(&mut self, now: Instant, out: &mut Vec<Action>) {
         let mut expired = Vec::new();
         for (id, entry) in &self.entries {
             let limit = self.limit(entry);
@@ -281,7 +335,20 @@ impl Drains {
         for (id, why) in expired {
             self.end(id, why, out);
         }
+    }
 
+    fn stop_forwarding(&mut self, now: Instant, out: &mut Vec<Action>) {
+        for entry in self.entries.values_mut() {
+            if entry.end_of_forwarding().is_some_and(|at| at <= now)
+                && let Role::Draining { forwarding, .. } = &mut entry.role
+            {
+                *forwarding = None;
+                out.push(entry.settings.action(DrainAction::StopForwarding));
+            }
+        }
+    }
+
+    fn count_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.counting, Counting::DueAt(at) if at <= now) {
             let targets: Vec<_> = self.draining().map(|one| (one.id, one.target.clone())).collect();
             if targets.is_empty() {

@@ -62,7 +62,10 @@ impl DrainTransition {
         if self.tenure.is_some() == election.is_master() || keeps_vips {
             return Vec::new();
         }
-        let Some(settings) = drain_settings(self.id, instance, drains, cx) else { return Vec::new() };
+        let Some(settings) = drain_settings(self.id, instance, drains, cx) else {
+            drains.cancel(self.id, cx.out);
+            return Vec::new();
+        };
         let Some(tenure) = self.tenure else {
             return drains.take_over(cx.now, settings, self.predecessor, cx.out);
         };

@@ -386,7 +386,7 @@ impl Elections {
             && self.drains.awaits_successor(self.instances.id(slot))
             && self.instances[slot].is_advert_of_master(now, datagram)
         {
-            self.drains.record_successor(now, self.instances.id(slot));
+            self.drains.record_successor(now, self.instances.id(slot), cx.out);
             self.is_timer_only = false;
         }
 

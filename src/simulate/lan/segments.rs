@@ -50,7 +50,7 @@ impl SegmentPath<'_> {
         let rules = host.tcp.rules_for(self.now, connection.vip).filter(|_| !host.tcp.has(connection));
         let Some(rules) = rules else { return self.deliver(host, connection) };
 
-        let has_mac = |host: &&Host| host.links().any(|link| link.up && link.mac == rules.forward_to);
+        let has_mac = |host: &&Host| host.links().any(|link| link.up && link.mac == Some(rules.forward_to));
         match self.hosts.iter().find(has_mac) {
             Some(predecessor) => self.deliver(predecessor, connection),
             None => SegmentOutcome::Lost,
@@ -84,17 +84,14 @@ pub(super) fn perform(
     let clock_lag = hosts[host].clock_lag;
     match action {
         DrainAction::Forward { target, to, until } => {
-            let forward_to = resolve(hosts, *to);
-            let rules = Rules { target: target.clone(), forward_to, until: *until + clock_lag };
-            hosts[host].tcp.set_rules(instance, forward_to.is_some().then_some(rules));
-        }
-        DrainAction::Keep { target, until } => {
             let until = *until + clock_lag;
-            hosts[host].tcp.add_to_loopback(target, until);
-            hosts[host]
-                .tcp
-                .set_rules(instance, Some(Rules { target: target.clone(), forward_to: None, until }));
+            let rules =
+                resolve(hosts, *to).map(|forward_to| Rules { target: target.clone(), forward_to, until });
+            hosts[host].tcp.set_rules(instance, rules);
         }
+        DrainAction::Keep { target, until } => hosts[host].tcp.add_to_loopback(target, *until + clock_lag),
+        // It covers the time that a real host needs for its rules.
+        DrainAction::DropMisdirected { .. } => {}
         DrainAction::Reset(target) => {
             for &vip in target.vips() {
                 let is_sent = is_local(&hosts[host], now, vip);
@@ -102,7 +99,7 @@ pub(super) fn perform(
             }
         }
         DrainAction::RemoveFromLoopback(target) => hosts[host].tcp.remove_from_loopback(target),
-        DrainAction::RemoveRules => hosts[host].tcp.set_rules(instance, None),
+        DrainAction::StopForwarding | DrainAction::RemoveRules => hosts[host].tcp.set_rules(instance, None),
     }
 }
 

@@ -35,12 +35,11 @@ pub enum SegmentOutcome {
     Reset,
 }
 
-/// The rules of one instance for the segments of unknown connections.
+/// The rules of one instance that forward the segments of unknown connections.
 #[derive(Debug)]
 pub(super) struct Rules {
     pub(super) target: Arc<DrainTarget>,
-    /// `None` drops the segments.
-    pub(super) forward_to: Option<MacAddr>,
+    pub(super) forward_to: MacAddr,
     pub(super) until: Instant,
 }
 
@@ -120,13 +119,8 @@ impl Tcp {
             saved.push(SavedDrain { vip, until, forwards_to: None });
         }
         for Rules { target, forward_to, until } in std::mem::take(&mut self.rules).into_values() {
-            if forward_to.is_some() {
-                saved.extend(target.vips().iter().map(|&vip| SavedDrain {
-                    vip,
-                    until,
-                    forwards_to: forward_to,
-                }));
-            }
+            let forwards_to = Some(forward_to);
+            saved.extend(target.vips().iter().map(|&vip| SavedDrain { vip, until, forwards_to }));
         }
 
         saved.retain(|drain| now < drain.until);

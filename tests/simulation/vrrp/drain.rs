@@ -15,6 +15,9 @@ const STEP: Duration = ms(10);
 /// The longest time for which a healthy connection may lose its segments. TCP retransmits them.
 const MAX_STALL: Duration = ms(50);
 
+/// Makes node 0 leave MASTER.
+type Departure = fn(&mut Cluster);
+
 /// A pair in which node 0 is MASTER, with a client that opens a connection at every step.
 struct Site {
     cluster: Cluster,
@@ -209,8 +212,19 @@ fn a_switchover_that_no_node_takes_over_breaks_no_connection() {
 }
 
 #[test]
+fn a_failed_switchover_of_the_new_master_does_not_end_its_forwarding() {
+    let mut site = Site::start([150, 100], false, &format!("{KEYWORD}\nnopreempt"));
+    site.run_with_traffic(ms(100));
+    site.cluster.send(0, MAINTENANCE);
+    site.run_with_traffic(secs(3));
+    site.cluster.send(1, SWITCHOVER);
+    site.run_with_traffic(secs(3));
+    site.assert_master(1);
+}
+
+#[test]
 fn a_master_that_leaves_after_a_failure_or_with_release_resets_its_connections() {
-    let departures: [(&str, fn(&mut Cluster)); 5] = [
+    let departures: [(&str, Departure); 5] = [
         ("a lower priority", |cluster| cluster.set_penalty(0, 100)),
         ("FAULT", |cluster| cluster.set_penalty(0, 254)),
         ("a removed instance", |cluster| cluster.lan.reload(0, model("")).unwrap()),

@@ -16,6 +16,7 @@ use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{
     Action, Announcement, HeldResources, InterfaceAddress, Notice, Routing, Transmission,
 };
+use vrrpd_sys::kernel::drain::RuleChange;
 use vrrpd_sys::kernel::{FirewallTicket, OwnerId};
 
 use super::drains::DrainStep;
@@ -94,20 +95,23 @@ impl Backlog {
         let mut push = |step| self.enqueue(Some(id), Work::Single(Slice::Drain(id, step)));
         match action {
             DrainAction::Forward { target, to, until } => {
-                push(DrainStep::SortSegments { target, to: Some(to), until });
+                push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until }));
+            }
+            DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
+            DrainAction::DropMisdirected { target, until } => {
+                push(DrainStep::ChangeRules(RuleChange::DropMisdirected { target, until }));
             }
             DrainAction::Keep { target, until } => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {
                     push(DrainStep::AddToLoopback { vips: vips.to_vec(), until });
                 }
-                push(DrainStep::SortSegments { target, to: None, until });
             }
             DrainAction::RemoveFromLoopback(target) => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {
                     push(DrainStep::RemoveFromLoopback(vips.to_vec()));
                 }
             }
-            DrainAction::RemoveRules => push(DrainStep::StopSortingSegments),
+            DrainAction::RemoveRules => push(DrainStep::ChangeRules(RuleChange::RemoveAll)),
             // Resets run ahead of the queue.
             DrainAction::Reset(_) => {}
         }

@@ -41,7 +41,7 @@ fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
             Slice::AddRouting(_, _, range) => ("route", range),
             Slice::RemoveRouting(_, _, range) => ("unroute", range),
             Slice::Announce(_, range) => ("announce", range),
-            Slice::RemoveInterface(_) | Slice::Notify(..) => ("whole", 0..0),
+            Slice::RemoveInterface(_) | Slice::Notify(..) | Slice::Drain(..) => ("whole", 0..0),
         })
     })
     .collect()

@@ -11,26 +11,17 @@ use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::{ConnectionCount, DrainEvent, DrainTarget, NextHop, SavedDrain};
+use vrrpd_proto::drain::{ConnectionCount, DrainEvent, DrainTarget, SavedDrain};
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_sys::kernel::drain::{self, DrainReport, loopback};
+use vrrpd_sys::kernel::drain::{self, DrainReport, RuleChange, loopback};
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, OwnInterfaces};
 
 /// A part of a drain action that is short enough to run between two adverts.
 #[derive(Debug, PartialEq)]
 pub(super) enum DrainStep {
-    /// See [`Firewall::sort_segments`].
-    SortSegments {
-        target: Arc<DrainTarget>,
-        to: Option<NextHop>,
-        until: Instant,
-    },
-    StopSortingSegments,
-    AddToLoopback {
-        vips: Vec<IpAddr>,
-        until: Instant,
-    },
+    ChangeRules(RuleChange),
+    AddToLoopback { vips: Vec<IpAddr>, until: Instant },
     RemoveFromLoopback(Vec<IpAddr>),
 }
 
@@ -62,11 +53,11 @@ impl DrainExecutor {
         interfaces: &mut OwnInterfaces,
     ) -> Option<FirewallTicket> {
         match step {
-            DrainStep::SortSegments { target, to, until } => {
-                let ticket = firewall.sort_segments(instance, target, to, until);
-                return to.is_some().then_some(ticket);
+            DrainStep::ChangeRules(change) => {
+                let is_awaited = matches!(change, RuleChange::Forward { .. });
+                let ticket = firewall.change_drain_rules(instance, change);
+                return is_awaited.then_some(ticket);
             }
-            DrainStep::StopSortingSegments => firewall.stop_sorting_segments(instance),
             DrainStep::AddToLoopback { vips, until } => {
                 if let Err(error) = add_to_loopback(&vips, until, interfaces) {
                     error!("cannot keep the VIPs on lo for `drain_connections`: {error}");

@@ -14,6 +14,7 @@ use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{LinkAddress, ScriptAction};
 use vrrpd_proto::vrrp::{self, Announcement, Instance, InterfaceAddress, Notice, NoticeKind};
+use vrrpd_sys::kernel::drain::RuleChange;
 use vrrpd_sys::kernel::{
     self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Firewall, LinkChange,
     LinkMonitor, OwnInterfaces, Removal, RoutingTables, VrrpSockets,
@@ -321,7 +322,7 @@ impl Executor {
             Action::Drain(_, DrainAction::Reset(target)) => self.resets.push_drained(&target),
             // Not queued, so that the first update of the previous process's rules includes all instances.
             Action::Drain(id, DrainAction::Forward { target, to: to @ NextHop::Installed(_), until }) => {
-                self.firewall.sort_segments(id, target, Some(to), until);
+                self.firewall.change_drain_rules(id, RuleChange::Forward { target, to, until });
             }
             Action::Drain(id, action) => self.backlog.push_drain(id, action),
             Action::CountConnections(targets) => self.drains.count(targets),

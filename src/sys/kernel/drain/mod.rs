@@ -11,6 +11,6 @@ mod ruleset;
 mod table;
 
 pub use connections::count_connections;
-pub use rules::DrainReport;
-pub(super) use rules::{DrainRules, RuleChange};
+pub(super) use rules::DrainRules;
+pub use rules::{DrainReport, RuleChange};
 pub use table::{forwarded_vips, remove_table};

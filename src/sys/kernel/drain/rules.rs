@@ -1,6 +1,6 @@
 //! Keeps the netdev table in step with the instances that drain or forward. It runs on the firewall thread.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,25 +14,20 @@ use vrrpd_proto::drain::{DrainTarget, NextHop};
 use vrrpd_proto::engine::InstanceId;
 
 use super::ruleset::MAX_CONNECTIONS;
-use super::table::{DrainTable, Policy};
+use super::table::{DrainTable, Draining, Forwarding, Policies};
 use super::{connections, neighbor};
 use crate::kernel::{SelectedRoute, now, route_to};
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A request to the firewall thread.
-#[derive(Debug)]
-pub(in crate::kernel) enum RuleChange {
-    CheckSupport,
-    /// Sorts the segments of an instance until the given time. Unknown ones are dropped unless `to` is set.
-    Sort {
-        instance: InstanceId,
-        target: Arc<DrainTarget>,
-        to: Option<NextHop>,
-        until: Instant,
-    },
-    Remove(InstanceId),
+/// A change of one instance's rules. The variants are those of [`vrrpd_proto::drain::DrainAction`].
+#[derive(Debug, PartialEq)]
+pub enum RuleChange {
+    Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant },
+    StopForwarding,
+    DropMisdirected { target: Arc<DrainTarget>, until: Instant },
+    RemoveAll,
 }
 
 /// A result from the firewall thread.
@@ -44,20 +39,17 @@ pub enum DrainReport {
     NotForwarding { instance: InstanceId, until: Instant },
 }
 
-struct Entry {
-    target: Arc<DrainTarget>,
-    forward_to: Option<MacAddr>,
-    until: Instant,
-}
-
 pub(in crate::kernel) struct DrainRules {
     settings: FirewallTable,
     /// The socket stays open, because closing it waits for the kernel's pending work.
     table: Option<DrainTable>,
-    entries: BTreeMap<InstanceId, Entry>,
+    policies: Policies,
     /// The predecessors that the current batch of changes has resolved; `None` for one that does not reply.
     neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
     is_outdated: bool,
+    /// Whether the table has connections from a forwarding that has ended. It must then be created again: a client may
+    /// reuse such a port for the successor, and that connection must be forwarded if the VIP returns.
+    has_old_connections: bool,
     next_check: Instant,
     reports: UnboundedSender<DrainReport>,
 }
@@ -68,9 +60,10 @@ impl DrainRules {
         Self {
             settings,
             table: None,
-            entries: BTreeMap::new(),
+            policies: Policies::default(),
             neighbors: HashMap::new(),
             is_outdated: false,
+            has_old_connections: false,
             next_check: Instant::ZERO,
             reports,
         }
@@ -79,41 +72,54 @@ impl DrainRules {
     /// Follows a change of the firewall table's name, unless the table is in use.
     pub(in crate::kernel) fn reconfigure(&mut self, settings: &FirewallTable) {
         self.settings = settings.clone();
-        if self.entries.is_empty() && !self.is_outdated {
+        if self.policies.is_empty() && !self.is_outdated {
             self.table = None;
         }
     }
 
+    pub(in crate::kernel) fn check_support(&mut self) {
+        let result = open(&mut self.table, &self.settings).and_then(DrainTable::check_support);
+        self.report(DrainReport::Support(result));
+    }
+
     /// Records a change, which [`Self::apply`] sends to the kernel.
-    pub(in crate::kernel) fn change(&mut self, change: RuleChange) {
+    pub(in crate::kernel) fn change(&mut self, instance: InstanceId, change: RuleChange) {
+        self.is_outdated = true;
         match change {
-            RuleChange::CheckSupport => {
-                let result = open(&mut self.table, &self.settings).and_then(DrainTable::check_support);
-                self.report(DrainReport::Support(result));
-            }
-            RuleChange::Sort { instance, target, to, until } => {
-                self.is_outdated = true;
-                let forward_to = to.and_then(|to| self.resolve(&target, to));
-                if to.is_some() && forward_to.is_none() {
-                    self.entries.remove(&instance);
-                    self.report(DrainReport::NotForwarding { instance, until });
+            RuleChange::Forward { target, to, until } => {
+                self.policies.draining.remove(&instance);
+                if let Some(to) = self.resolve(&target, to) {
+                    self.policies.forwarding.insert(instance, Forwarding { target, to, until });
                 } else {
-                    self.entries.insert(instance, Entry { target, forward_to, until });
+                    self.stop_forwarding(instance);
+                    self.report(DrainReport::NotForwarding { instance, until });
                 }
             }
-            RuleChange::Remove(instance) => self.is_outdated |= self.entries.remove(&instance).is_some(),
+            RuleChange::StopForwarding => self.stop_forwarding(instance),
+            RuleChange::DropMisdirected { target, until } => {
+                self.policies.draining.insert(instance, Draining { target, until });
+            }
+            RuleChange::RemoveAll => {
+                self.stop_forwarding(instance);
+                self.policies.draining.remove(&instance);
+            }
         }
     }
 
-    /// Makes the next [`Self::apply`] delete a table that no instance needs, such as that of an earlier process.
+    fn stop_forwarding(&mut self, instance: InstanceId) {
+        let forwarding = &mut self.policies.forwarding;
+        self.has_old_connections |= forwarding.remove(&instance).is_some() && forwarding.is_empty();
+    }
+
+    /// Makes the next [`Self::apply`] remove what an earlier process has left, unless an instance continues it.
     pub(in crate::kernel) fn sweep(&mut self) {
         self.is_outdated |= self.table.is_some();
+        self.has_old_connections |= self.policies.forwarding.is_empty();
     }
 
     /// Makes the next [`Self::apply`] delete the table.
     pub(in crate::kernel) fn clear(&mut self) {
-        self.is_outdated |= !self.entries.is_empty();
-        self.entries.clear();
+        self.is_outdated |= !std::mem::take(&mut self.policies).is_empty();
     }
 
     fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
@@ -139,45 +145,42 @@ impl DrainRules {
         }
         self.next_check = now() + CHECK_INTERVAL;
 
-        if !self.entries.is_empty()
+        if !self.policies.is_empty()
             && let Err(error) = self.install()
         {
             warn!(
                 "cannot install the nftables rules of `drain_connections`, so no connection is forwarded: {error}"
             );
-            for (instance, entry) in std::mem::take(&mut self.entries) {
-                if entry.forward_to.is_some() {
-                    self.report(DrainReport::NotForwarding { instance, until: entry.until });
-                }
+            for (instance, Forwarding { until, .. }) in std::mem::take(&mut self.policies).forwarding {
+                self.report(DrainReport::NotForwarding { instance, until });
             }
         }
-        if self.entries.is_empty()
+        if self.policies.is_empty()
             && let Some(Err(error)) = self.table.as_mut().map(DrainTable::remove)
         {
             warn!("cannot remove the nftables table of `drain_connections`: {error}");
         }
     }
 
-    /// Existing connections are listed after the recording of new ones has begun, and before any segment is sorted.
+    /// Existing connections are listed after the recording of new ones has begun, and before any segment is forwarded.
     fn install(&mut self) -> io::Result<()> {
         let table = open(&mut self.table, &self.settings)?;
-        let mut policies = Vec::new();
-        for Entry { target, forward_to, until } in self.entries.values() {
-            policies.push(Policy { target, forward_to: *forward_to, until: *until });
+        if std::mem::take(&mut self.has_old_connections) {
+            table.remove()?;
         }
 
-        let mut new_vips = table.record_connections(&policies)?;
+        let mut new_vips = table.prepare(&self.policies)?;
         // A node without the VIP has no connections, and its takeover need not wait for the list.
         new_vips.retain(|vip| route_to(*vip, None) == Some(SelectedRoute::Local));
         if !new_vips.is_empty() {
             table.add_connections(&connections::list(&new_vips)?)?;
         }
-        table.set_policies(&policies)
+        table.set_policies(&self.policies)
     }
 
     /// Returns when to call [`Self::check`]; `None` means never.
     pub(in crate::kernel) fn deadline(&self) -> Option<Instant> {
-        (!self.entries.is_empty()).then_some(self.next_check)
+        (!self.policies.is_empty()).then_some(self.next_check)
     }
 
     /// Restores a table that another process has deleted, and reports the instances whose forwarding has stopped.
@@ -191,14 +194,12 @@ impl DrainRules {
         }
 
         let overflowed = table.overflowed_vips().unwrap_or_default();
-        for (&instance, entry) in &self.entries {
-            if entry.forward_to.is_some()
-                && let Some(vip) = entry.target.vips().iter().find(|vip| overflowed.contains(vip))
-            {
+        for (&instance, Forwarding { target, until, .. }) in &self.policies.forwarding {
+            if let Some(vip) = target.vips().iter().find(|vip| overflowed.contains(vip)) {
                 warn!(
                     "stopped forwarding the TCP connections of {vip} after {MAX_CONNECTIONS} new connections"
                 );
-                self.report(DrainReport::NotForwarding { instance, until: entry.until });
+                self.report(DrainReport::NotForwarding { instance, until: *until });
             }
         }
     }

@@ -1,7 +1,8 @@
 //! The sets and rules of the netdev table that sorts the TCP segments for a VIP into this node's own and the others.
 //!
 //! A SYN or SYN-ACK makes a connection this node's own. The segments of any other connection are forwarded to the
-//! predecessor by a master, and dropped by a draining node. The VIPs are set elements that expire in the kernel.
+//! predecessor. A draining node only drops the segments for a virtual MAC address. The VIPs are set elements that expire
+//! in the kernel.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -42,7 +43,7 @@ pub(super) enum Set {
     Overflow,
     /// The MAC address to which the unknown segments for a VIP are forwarded.
     Predecessors,
-    /// The VIPs whose unknown segments are dropped.
+    /// The VIPs whose segments are dropped if they are sent to a virtual MAC address.
     Draining,
 }
 
@@ -164,6 +165,7 @@ pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Ve
 
         let to_vip = layout.load_destination(layout.segments()).looked_up_in(&Set::Vips.name(family));
         messages.push(table.rule(&base, &to_vip.verdict(Verdict::Goto(&chain))));
+        messages.push(table.rule(&base, &drop_misdirected(family, device, layout.segments())));
     }
     messages
 }
@@ -179,14 +181,13 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
         .looked_up_in(&name(Set::Balanced));
     let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));
-    let dropped = layout.load_destination(unknown_segments(family)).looked_up_in(&name(Set::Draining));
     [
         vip().looked_up_in(&name(Set::Overflow)).verdict(Verdict::Accept),
         balanced.verdict(Verdict::Accept),
         recorded.verdict(Verdict::Accept),
         unrecorded.verdict(Verdict::Accept),
         forwarding_rule(family, device),
-        dropped.verdict(Verdict::Drop),
+        drop_misdirected(family, device, unknown_segments(family)),
     ]
 }
 
@@ -199,13 +200,24 @@ fn unknown_segments(family: Family) -> Expressions {
     unknown.load(Header::Network, layout.ttl, 1).exceeds(&[FORWARDED_TTL])
 }
 
+/// Precedes any use of a MAC address. Without this match, `nft list ruleset` prints a rule that `nft` cannot load again.
+fn on_ethernet(rule: Expressions) -> Expressions {
+    rule.load_meta(Meta::InType).is(&libc::ARPHRD_ETHER.to_ne_bytes())
+}
+
+/// Completes a rule so that it drops the `segments` for a draining VIP that are not sent to the interface's own address.
+fn drop_misdirected(family: Family, device: Device<'_>, segments: Expressions) -> Expressions {
+    let draining = Layout::of(family).load_destination(segments).looked_up_in(&Set::Draining.name(family));
+    on_ethernet(draining).load(Header::Link, DESTINATION_MAC, 6).is_not(&device.mac.0).verdict(Verdict::Drop)
+}
+
 fn forwarding_rule(family: Family, device: Device<'_>) -> Expressions {
     /// The offset of the IPv4 header's checksum, which covers the TTL and the protocol as one 16-bit word.
     const CHECKSUM: u32 = 10;
 
     let layout = Layout::of(family);
     let addressed = layout
-        .load_destination(unknown_segments(family))
+        .load_destination(on_ethernet(unknown_segments(family)))
         .mapped_by(&Set::Predecessors.name(family))
         .store(Header::Link, DESTINATION_MAC, 6)
         .load_constant(&device.mac.0)

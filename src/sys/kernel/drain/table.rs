@@ -1,7 +1,9 @@
 //! The netdev table of `drain_connections` in the kernel. It exists only while an instance drains or forwards.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
@@ -9,6 +11,7 @@ use tracing::debug;
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::drain::{DrainTarget, SavedDrain};
+use vrrpd_proto::engine::InstanceId;
 
 use super::connections::Connection;
 use super::ruleset::{self, Device, FAMILIES, Set};
@@ -22,13 +25,35 @@ const RECORDING_MARGIN: Duration = Duration::from_secs(2);
 /// Number of connections that one transaction adds, which must fit the socket's send buffer.
 const CONNECTIONS_PER_TRANSACTION: usize = 20_000;
 
-/// What happens to the unknown segments for the VIPs of one instance.
-#[derive(Clone, Copy)]
-pub(super) struct Policy<'a> {
-    pub(super) target: &'a DrainTarget,
-    /// `None` drops the segments.
-    pub(super) forward_to: Option<MacAddr>,
+/// An instance whose unknown segments are forwarded.
+pub(super) struct Forwarding {
+    pub(super) target: Arc<DrainTarget>,
+    pub(super) to: MacAddr,
     pub(super) until: Instant,
+}
+
+/// An instance whose segments are dropped if they are sent to a virtual MAC address.
+pub(super) struct Draining {
+    pub(super) target: Arc<DrainTarget>,
+    pub(super) until: Instant,
+}
+
+/// What the table should do, by instance.
+#[derive(Default)]
+pub(super) struct Policies {
+    pub(super) forwarding: BTreeMap<InstanceId, Forwarding>,
+    pub(super) draining: BTreeMap<InstanceId, Draining>,
+}
+
+impl Policies {
+    pub(super) fn is_empty(&self) -> bool {
+        self.forwarding.is_empty() && self.draining.is_empty()
+    }
+
+    fn targets(&self) -> impl Iterator<Item = &DrainTarget> {
+        let forwarding = self.forwarding.values().map(|one| &*one.target);
+        forwarding.chain(self.draining.values().map(|one| &*one.target))
+    }
 }
 
 /// A netlink socket for the table.
@@ -67,8 +92,9 @@ impl DrainTable {
         if self.exists() { self.commit(&[self.table().delete()]) } else { Ok(()) }
     }
 
-    /// Begins to record the connections of the VIPs in `policies`. Returns the VIPs for which that is new.
-    pub(super) fn record_connections(&mut self, policies: &[Policy<'_>]) -> io::Result<FxHashSet<IpAddr>> {
+    /// Creates what is missing of the table, and begins to record the connections of the VIPs that are to be forwarded.
+    /// Returns the VIPs for which that is new.
+    pub(super) fn prepare(&mut self, policies: &Policies) -> io::Result<FxHashSet<IpAddr>> {
         let mut messages = Vec::new();
         let mut recorded = FxHashSet::default();
         let mut devices = FxHashSet::default();
@@ -81,23 +107,20 @@ impl DrainTable {
         }
 
         let mut new_devices = Vec::new();
-        let mut new_vips = FxHashSet::default();
-        for Policy { target, until, .. } in policies {
+        for target in policies.targets() {
             let device =
                 Device { name: target.interface_name(), index: target.interface(), mac: target.mac() };
             if devices.insert(device.name.to_string()) {
                 messages.extend(ruleset::ingress_chains(self.table(), device));
                 new_devices.push(device);
             }
-            for vip in target.vips().iter().filter(|vip| !recorded.contains(vip)) {
-                messages.extend(self.add(
-                    Set::Vips,
-                    *vip,
-                    ruleset::address_key(*vip),
-                    None,
-                    *until + RECORDING_MARGIN,
-                ));
-                new_vips.insert(*vip);
+        }
+
+        let mut new_vips = FxHashSet::default();
+        for Forwarding { target, until, .. } in policies.forwarding.values() {
+            for &vip in target.vips().iter().filter(|vip| !recorded.contains(vip)) {
+                messages.extend(self.add_vip(Set::Vips, vip, None, *until + RECORDING_MARGIN));
+                new_vips.insert(vip);
             }
         }
         self.commit(&messages)?;
@@ -110,7 +133,7 @@ impl DrainTable {
         Ok(new_vips)
     }
 
-    /// Records connections that began before [`Self::record_connections`].
+    /// Records connections that began before [`Self::prepare`].
     pub(super) fn add_connections(&mut self, connections: &FxHashSet<Connection>) -> io::Result<()> {
         for family in FAMILIES {
             let of_family =
@@ -125,7 +148,7 @@ impl DrainTable {
     }
 
     /// Replaces the policies of all VIPs in one transaction. Their connections must have been recorded.
-    pub(super) fn set_policies(&mut self, policies: &[Policy<'_>]) -> io::Result<()> {
+    pub(super) fn set_policies(&mut self, policies: &Policies) -> io::Result<()> {
         let mut messages = Vec::new();
         for family in FAMILIES {
             for set in [Set::Vips, Set::Balanced, Set::Predecessors, Set::Draining] {
@@ -135,17 +158,21 @@ impl DrainTable {
 
         // Instances may share a VIP, but a map has one value for it.
         let mut seen = FxHashSet::default();
-        for &Policy { target, forward_to, until } in policies {
-            let recorded_until = until + RECORDING_MARGIN;
+        for Forwarding { target, to, until } in policies.forwarding.values() {
+            let recorded_until = *until + RECORDING_MARGIN;
             for &vip in target.vips().iter().filter(|vip| seen.insert(**vip)) {
-                let key = ruleset::address_key(vip);
-                let set = if forward_to.is_some() { Set::Predecessors } else { Set::Draining };
-                messages.extend(self.add(Set::Vips, vip, key.clone(), None, recorded_until));
-                messages.extend(self.add(set, vip, key, forward_to, until));
+                messages.extend(self.add_vip(Set::Vips, vip, None, recorded_until));
+                messages.extend(self.add_vip(Set::Predecessors, vip, Some(*to), *until));
             }
             for &server in target.balanced() {
-                let key = ruleset::endpoint_key(server);
-                messages.extend(self.add(Set::Balanced, server.ip(), key, None, recorded_until));
+                let member = Member::from(ruleset::endpoint_key(server));
+                messages.extend(self.add(Set::Balanced, Family::of(server.ip()), member, recorded_until));
+            }
+        }
+
+        for Draining { target, until } in policies.draining.values() {
+            for &vip in target.vips() {
+                messages.extend(self.add_vip(Set::Draining, vip, None, *until));
             }
         }
         self.commit(&messages)
@@ -156,12 +183,16 @@ impl DrainTable {
         self.addresses_in(Set::Overflow)
     }
 
-    /// Adds one element that expires at `until` to the set for the address family of `vip`.
-    fn add(&self, set: Set, vip: IpAddr, key: Vec<u8>, mac: Option<MacAddr>, until: Instant) -> Vec<Message> {
+    fn add_vip(&self, set: Set, vip: IpAddr, mac: Option<MacAddr>, until: Instant) -> Vec<Message> {
+        let member = Member { value: mac.map(|mac| mac.0.to_vec()), ..ruleset::address_key(vip).into() };
+        self.add(set, Family::of(vip), member, until)
+    }
+
+    /// Adds one element that expires at `until`.
+    fn add(&self, set: Set, family: Family, member: Member, until: Instant) -> Vec<Message> {
         // A timeout of 0 would mean that the element never expires, and the kernel rounds down to its tick.
         let timeout = until.since(now()).max(Duration::from_millis(20));
-        let member = Member { key, last: None, value: mac.map(|mac| mac.0.to_vec()), timeout: Some(timeout) };
-        self.table().add(&set.name(Family::of(vip)), &[member]).collect()
+        self.table().add(&set.name(family), &[Member { timeout: Some(timeout), ..member }]).collect()
     }
 
     fn addresses_in(&self, set: Set) -> io::Result<FxHashSet<IpAddr>> {

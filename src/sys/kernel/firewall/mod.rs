@@ -24,7 +24,6 @@ use nix::ifaddrs::getifaddrs;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{FirewallTable, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfName, Instant};
-use vrrpd_proto::drain::{DrainTarget, NextHop};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::InterfaceAddress;
 
@@ -102,23 +101,12 @@ impl Firewall {
 
     /// Tests whether the kernel accepts the rules of `drain_connections`. [`Self::take_drain_report`] has the result.
     pub fn check_drain_support(&mut self) {
-        self.enqueue(Change::Drain(RuleChange::CheckSupport));
+        self.enqueue(Change::CheckDrainSupport);
     }
 
-    /// Until the given time, forwards the TCP segments for `target` that belong to no connection of this node. They are
-    /// dropped if `to` is `None`.
-    pub fn sort_segments(
-        &mut self,
-        instance: InstanceId,
-        target: Arc<DrainTarget>,
-        to: Option<NextHop>,
-        until: Instant,
-    ) -> FirewallTicket {
-        self.enqueue(Change::Drain(RuleChange::Sort { instance, target, to, until }))
-    }
-
-    pub fn stop_sorting_segments(&mut self, instance: InstanceId) {
-        self.enqueue(Change::Drain(RuleChange::Remove(instance)));
+    /// Changes the rules of `drain_connections` for instance `id`.
+    pub fn change_drain_rules(&mut self, id: InstanceId, change: RuleChange) -> FirewallTicket {
+        self.enqueue(Change::Drain(id, change))
     }
 
     /// Returns the next result for `drain_connections`. [`Self::progress`] returns when there may be one.

@@ -33,7 +33,8 @@ pub(super) enum Change {
     StopDroppingTcp,
     DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
     StopDroppingRefusals(InstanceId),
-    Drain(RuleChange),
+    CheckDrainSupport,
+    Drain(InstanceId, RuleChange),
     LoadModule,
     /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
     Vmac(IfName, Vec<Entry>),
@@ -191,7 +192,8 @@ impl Thread {
                 }
             }
             Change::StopDroppingRefusals(id) => self.tables.wanted.unwant_all(&Owner::Handover(id)),
-            Change::Drain(change) => self.drains.change(change),
+            Change::CheckDrainSupport => self.drains.check_support(),
+            Change::Drain(id, change) => self.drains.change(id, change),
             // Any query makes the kernel load the module.
             Change::LoadModule => drop(self.tables.exists(Family::V4)),
             Change::Vmac(name, entries) => {

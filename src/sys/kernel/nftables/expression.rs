@@ -15,8 +15,9 @@ const FIRST: u32 = 1;
 const SECOND: u32 = 2;
 /// `NFT_REG32_00`: the first 4-byte register. These overlay the 16-byte registers.
 const SMALL: u32 = 8;
-/// `NFT_CMP_EQ` and `NFT_CMP_GT`.
+/// `NFT_CMP_EQ`, `NFT_CMP_NEQ` and `NFT_CMP_GT`.
 const EQUAL: u32 = 0;
+const NOT_EQUAL: u32 = 1;
 const GREATER: u32 = 4;
 
 /// The packet header that a payload offset refers to (`NFT_PAYLOAD_*_HEADER`).
@@ -35,6 +36,7 @@ pub(crate) enum Meta {
     InInterface = 4,
     OutInterface = 5,
     OutName = 7,
+    InType = 8,
     Protocol = 16,
     OutKind = 27,
 }
@@ -120,6 +122,11 @@ impl Expressions {
     /// Matches if the second nftables register equals `value`.
     pub(crate) fn second_is(self, value: &[u8]) -> Self {
         self.compare(SECOND, EQUAL, value)
+    }
+
+    /// Matches if the first nftables register differs from `value`.
+    pub(crate) fn is_not(self, value: &[u8]) -> Self {
+        self.compare(FIRST, NOT_EQUAL, value)
     }
 
     /// Matches if the first nftables register is greater than `value`.

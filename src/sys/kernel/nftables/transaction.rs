@@ -9,7 +9,9 @@ use nix::sys::socket::{setsockopt, sockopt::SndBufForce};
 use tracing::debug;
 
 use super::message::Message;
-use crate::kernel::netlink::{HEADER, NetlinkError, ack_result, messages, send_error};
+use crate::kernel::netlink::{
+    HEADER, NetlinkError, ack_result, message_type, parse, raw_messages, send_error,
+};
 
 /// `NFNL_SUBSYS_NFTABLES`: the netfilter subsystem ID of nftables.
 pub(crate) const NFTABLES: u16 = 10;
@@ -121,7 +123,9 @@ impl Transactions {
     fn read_result(&mut self, acknowledged: u32) -> Result<(), NetlinkError> {
         let (mut failure, mut is_acknowledged) = (None, false);
         while let Some(received) = self.receive() {
-            for message in messages(&self.incoming[..received]) {
+            // The object that a query returns is not needed, and is no rtnetlink message.
+            let is_ack = |message: &&[u8]| message_type(message) == Some(libc::NLMSG_ERROR as u16);
+            for message in raw_messages(&self.incoming[..received]).filter(is_ack).filter_map(parse) {
                 let NetlinkPayload::Error(ack) = message.payload else { continue };
                 failure = failure.or(ack_result(&ack).err());
                 is_acknowledged |= message.header.sequence_number == acknowledged;

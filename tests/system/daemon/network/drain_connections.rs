@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
+use socket2::{Domain, Socket, Type};
 
 use super::connections::{Connection, LIMIT, command};
 use crate::harness::cli::run_command;
@@ -153,6 +154,31 @@ fn ipv6_connections_survive_a_move_there_and_back() {
 }
 
 #[test]
+fn a_port_that_the_client_has_used_for_both_nodes_is_forwarded_after_a_move_back() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    let connect_from_fixed_port = |node: usize| {
+        let socket = pair.lab.bridge.inside(|| Socket::new(Domain::IPV4, Type::STREAM, None)).unwrap();
+        socket.bind(&SocketAddr::from(([10, 0, 0, 254], 20_000)).into()).unwrap();
+        // Closing then sends a reset, which frees the port at once.
+        socket.set_linger(Some(Duration::ZERO)).unwrap();
+        socket.set_read_timeout(Some(LIMIT)).unwrap();
+        socket.connect_timeout(&SocketAddr::from(([10, 0, 0, 100], 80)).into(), LIMIT).unwrap();
+        Connection { client: socket.into(), server: pair.listeners[node].accept().unwrap().0 }
+    };
+    let _lasting = pair.connect(0);
+    let mut earlier = connect_from_fixed_port(0);
+    pair.switch_over();
+    earlier.assert_works();
+    drop(earlier.client);
+    assert!(earlier.server.read(&mut [0]).is_err());
+
+    let mut later = connect_from_fixed_port(1);
+    command(&pair.nodes[0], &["switchover", "--back", "VI_1"]);
+    pair.wait_for_master(0);
+    later.assert_works();
+}
+
+#[test]
 fn an_excluded_vip_of_the_other_family_is_drained_too() {
     let pair = Pair::start(Protocol::V3, &[KEYWORD, "virtual_ipaddress_excluded {\n2001:db8::100/64\n}"]);
     let mut connection = Connection::open(&pair.lab, &pair.listeners[0], "2001:db8::100");
@@ -262,6 +288,8 @@ fn a_flushed_table_is_restored_with_the_connections_of_the_master() {
     let mut of_first = pair.connect(0);
     pair.switch_over();
     let master = pair.nodes[1].host();
+    // A site that saves its ruleset at this moment must be able to load it at the next boot.
+    nft(master, &master.output("nft list ruleset").replace("keepalived_drain", "saved"));
     nft(master, "flush ruleset");
     let mut of_second = pair.connect(1);
 
