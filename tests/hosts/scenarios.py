@@ -1,25 +1,20 @@
 """A pair under the programs that manage a real host's network. Run it through run.sh.
 
 In each scenario exactly one node has the VIPs, routine administration does not move them, and a failover works afterwards.
-The commands for firewalld and Podman are read from the manual.
+The commands for firewalld and Podman are read from the manual. reboot.py and patching.py boot the real systemd.
 """
 
 import os
 import re
 from functools import partial
 
-from machine import REPOSITORY, VIP, Failure, expect, host, main, wait_for
+from machine import VIP, expect, host, main, wait_for
+from manual import from_manual
 from node import Node
 from pair import PORT, VIPS, Pair, configuration, responder, start_daemon
+from patching import patching
 from reboot import reboot
 from runner import run_scenarios, select_scenarios
-
-
-def from_manual(page, pattern):
-    match = re.search(pattern, (REPOSITORY / "docs" / page).read_text().replace("\\\n", ""), re.MULTILINE)
-    if not match:
-        raise Failure(f"docs/{page} has no command that matches {pattern}")
-    return match[1]
 
 
 def add_addresses(node):
@@ -179,7 +174,7 @@ def podman_vmac(nodes):
 
 SCENARIOS = [networkd_restart, networkd_reconfigure, networkd_keep_configuration, network_manager_reapply,
              network_manager_connection_up, network_manager_reconnect, firewalld, firewalld_vmac, podman, podman_vmac,
-             reboot]
+             reboot, patching]
 
 
 def test(work, vrrpd):

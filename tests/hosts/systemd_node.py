@@ -27,7 +27,9 @@ TARGET = """[Unit]
 Requires=basic.target systemd-journald.service systemd-journald-dev-log.socket
 After=basic.target systemd-journald.service systemd-journald-dev-log.socket
 """
-SYSTEMCTL = "nsenter --target $(pgrep --oldest --exact systemd) --mount --pid systemctl"
+# The prefix for a command that needs the /run of the booted system.
+ENTER = "nsenter --target $(pgrep --oldest --exact systemd) --mount --pid"
+SYSTEMCTL = f"{ENTER} systemctl"
 
 
 def systemctl(node, arguments):

@@ -1,0 +1,112 @@
+"""HTTP clients of the VIP that never retry a request, and the backend server of their downloads."""
+
+import contextlib
+import http.client
+import http.server
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+from machine import HOST, VIP
+from reboot import CONNECTION_INTERVAL, CONNECTION_TIMEOUT, connections_during
+
+BACKEND = (HOST, 8080)
+# In seconds. The downloads overlap, so several are in progress at every move of the VIP.
+DOWNLOAD_TIME = 8
+DOWNLOAD_INTERVAL = 1
+CHUNK_COUNT = 80
+CHUNK = bytes(range(256)) * 64
+
+
+class DownloadHandler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("Content-Length", str(CHUNK_COUNT * len(CHUNK)))
+        self.end_headers()
+        with contextlib.suppress(ConnectionError):
+            for _ in range(CHUNK_COUNT):
+                self.wfile.write(CHUNK)
+                time.sleep(DOWNLOAD_TIME / CHUNK_COUNT)
+
+    def log_message(self, *_):
+        pass
+
+
+@contextlib.contextmanager
+def backend():
+    with http.server.ThreadingHTTPServer(BACKEND, DownloadHandler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
+@dataclass
+class Results:
+    """For each kind of request, whether each request succeeded."""
+
+    short: list[bool]
+    downloads: list[bool]
+    keep_alive: list[bool]
+
+    def failures(self):
+        return {kind: successes.count(False) for kind, successes in vars(self).items()}
+
+    def __str__(self):
+        return ", ".join(f"{kind} {successes.count(False)} of {len(successes)}"
+                         for kind, successes in vars(self).items())
+
+
+def connect():
+    return contextlib.closing(http.client.HTTPConnection(VIP, timeout=CONNECTION_TIMEOUT))
+
+
+def get(connection, path):
+    """Returns the body, or None if the request fails. After a failure or `Connection: close`, the next reconnects."""
+    try:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        body = response.read()
+    except (OSError, http.client.HTTPException) as error:
+        print(f"GET {path} failed: {error!r}", flush=True)
+        connection.close()
+        return None
+    return body if response.status == 200 else None
+
+
+def download():
+    with connect() as connection:
+        return get(connection, "/download") == CHUNK * CHUNK_COUNT
+
+
+def run_downloads(stop):
+    downloads = []
+    with ThreadPoolExecutor(max_workers=(DOWNLOAD_TIME + CONNECTION_TIMEOUT) // DOWNLOAD_INTERVAL) as pool:
+        while not stop.is_set():
+            downloads.append(pool.submit(download))
+            stop.wait(DOWNLOAD_INTERVAL)
+    return [future.result() for future in downloads]
+
+
+def run_keep_alive(stop):
+    successes = []
+    with connect() as connection:
+        while not stop.wait(CONNECTION_INTERVAL):
+            successes.append(get(connection, "/") is not None)
+    return successes
+
+
+def requests_during(action):
+    """Runs short requests, downloads and one busy keep-alive connection until `action` returns."""
+    stop = threading.Event()
+    with backend(), ThreadPoolExecutor() as pool:
+        downloads = pool.submit(run_downloads, stop)
+        keep_alive = pool.submit(run_keep_alive, stop)
+        try:
+            connections = connections_during(action)
+        finally:
+            stop.set()
+    return Results(short=[connection.responder is not None for connection in connections],
+                   downloads=downloads.result(), keep_alive=keep_alive.result())
