@@ -8,6 +8,7 @@
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
 
 mod balancing;
+mod bar_chart;
 mod busy;
 mod check_speed;
 mod contestant;
@@ -17,6 +18,7 @@ mod guest;
 mod latency;
 mod load;
 mod outage;
+mod pair;
 mod probes;
 mod reaction;
 mod rounds;

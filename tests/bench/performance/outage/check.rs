@@ -10,9 +10,9 @@ use std::{fs, io};
 
 use vrrpd_test_support::lan::now;
 
-use super::lab::Lab;
-use super::scenario::Node;
 use super::service::PORT;
+use crate::pair::Node;
+use crate::pair::lab::Lab;
 
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 /// The lines with which an instance tracks the [`definitions`].

@@ -11,9 +11,9 @@ use std::time::Duration;
 use nix::sys::socket::{setsockopt, sockopt};
 use vrrpd_test_support::lan::{Host, now};
 
-use super::scenario::Node;
 use super::service::{Datagram, PORT};
 use super::trace::Trace;
+use crate::pair::Node;
 
 const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
 /// Longer than a failover. It ends a long backoff, or the wait for a node that acknowledged a request and lost the VIP.

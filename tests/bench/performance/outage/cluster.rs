@@ -3,20 +3,18 @@
 use std::io;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
-use vrrpd_test_support::lan::{Daemon, now};
+use vrrpd_test_support::lan::Daemon;
 
 use super::check::{self, Check};
 use super::client::{Client, sleep_until};
 use super::configuration::Configuration;
-use super::lab::Lab;
-use super::scenario::{Node, Scenario};
+use super::scenario::Scenario;
 use super::service::Service;
-use super::timeline::Timeline;
-
-const START_TIMEOUT: Duration = Duration::from_secs(20);
+use crate::pair::Node;
+use crate::pair::lab::Lab;
+use crate::pair::timeline::Timeline;
 
 pub(super) struct Cluster<'a> {
     lab: &'a Lab,
@@ -57,7 +55,8 @@ impl<'a> Cluster<'a> {
         self.timeline_mut(Node::Master).wait_for_takeover()?;
 
         self.start_daemon(Node::Backup)?;
-        self.wait_for_backup_state()?;
+        let [master, backup] = &mut self.members;
+        master.timeline.wait_for_backup(backup.daemon.as_ref().expect("the backup has been started"))?;
         for &vip in self.lab.vips() {
             self.clients.push(Client::start(self.lab.client(), vip)?);
         }
@@ -74,17 +73,6 @@ impl<'a> Cluster<'a> {
         let skew = self.scenario.advert_interval() * (256 - priority) / 256;
         sleep_until(checked + check::INTERVAL / 2 - skew);
         self.check.open_gate()
-    }
-
-    /// A backup sends no packets, so only its log shows that it has started.
-    fn wait_for_backup_state(&mut self) -> io::Result<()> {
-        let deadline = now() + START_TIMEOUT;
-        while !self.daemon(Node::Backup).log().contains("Entering BACKUP STATE") {
-            if self.timeline_mut(Node::Master).next_advert()? > deadline {
-                return Err(io::Error::other(format!("the backup did not start within {START_TIMEOUT:?}")));
-            }
-        }
-        Ok(())
     }
 
     /// Waits until only `node` holds the VIPs, and it replies to the clients.

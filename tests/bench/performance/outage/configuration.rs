@@ -1,13 +1,11 @@
 //! Generates the configuration of a node. Whatever a scenario does not need keeps its default.
 
-use std::net::IpAddr;
-
 use super::check;
-use super::lab::Lab;
-use super::scenario::{Network, Node, Program, Scenario, Setup};
+use super::scenario::{Scenario, Setup};
 use super::service::PORT;
-
-const FIRST_VRID: u8 = 51;
+use crate::pair::configuration::{block, global_defs, instances};
+use crate::pair::lab::Lab;
+use crate::pair::{Network, Node, Program};
 
 pub(super) struct Configuration<'a> {
     lab: &'a Lab,
@@ -21,28 +19,24 @@ impl<'a> Configuration<'a> {
     }
 
     pub(super) fn text(&self) -> String {
-        let mut blocks = vec![self.global_defs()];
+        let mut blocks = vec![global_defs(&self.global_settings())];
         if let Some(weight) = self.check_weight() {
             blocks.push(check::definitions(self.lab, weight));
         }
-        for (vrid, &vip) in (FIRST_VRID..).zip(self.lab.vips()) {
-            blocks.push(self.instance(vrid, vip));
-        }
-        match self.scenario.network() {
-            Network::SyncGroup => blocks.push(sync_group()),
-            Network::Ipvs => blocks.extend([self.virtual_server("UDP"), self.virtual_server("TCP")]),
-            _ => {}
+        blocks.push(instances(self.lab, self.node, &self.instance_settings()));
+        if self.scenario.network() == Network::Ipvs {
+            blocks.extend([self.virtual_server("UDP"), self.virtual_server("TCP")]);
         }
         blocks.concat()
     }
 
-    fn global_defs(&self) -> String {
-        let mut lines = vec!["vrrp_version 3", "script_user root"];
+    fn global_settings(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         if self.scenario.setup() == Setup::FastHandover && self.scenario.program(self.node) == Program::Vrrpd
         {
-            lines.push("fast_handover");
+            lines.push("fast_handover".to_owned());
         }
-        block("global_defs", &lines.join("\n"))
+        lines
     }
 
     /// The backup has no health check, because its service never fails.
@@ -50,13 +44,10 @@ impl<'a> Configuration<'a> {
         if self.node == Node::Master { self.scenario.event().check_weight() } else { None }
     }
 
-    fn instance(&self, vrid: u8, vip: IpAddr) -> String {
+    fn instance_settings(&self) -> Vec<String> {
         let mut lines = vec![
-            "interface eth0".to_owned(),
-            format!("virtual_router_id {vrid}"),
             format!("priority {}", self.scenario.priority(self.node)),
             format!("advert_int {}", self.scenario.advert_interval().as_secs_f64()),
-            block("virtual_ipaddress", &vip.to_string()),
         ];
         if self.scenario.event().is_command() {
             lines.push("nopreempt".to_owned());
@@ -64,13 +55,7 @@ impl<'a> Configuration<'a> {
         if self.check_weight().is_some() {
             lines.push(check::TRACKING.to_owned());
         }
-        let peer = self.lab.host(self.node.peer()).address();
-        match self.scenario.network() {
-            Network::Vmac => lines.push("use_vmac".to_owned()),
-            Network::Unicast => lines.push(block("unicast_peer", &peer.to_string())),
-            _ => {}
-        }
-        block(&format!("vrrp_instance vrid{vrid}"), &lines.join("\n"))
+        lines
     }
 
     fn virtual_server(&self, protocol: &str) -> String {
@@ -79,13 +64,4 @@ impl<'a> Configuration<'a> {
         let body = format!("protocol {protocol}\nlb_algo rr\nlb_kind DR\n{real_server}");
         block(&format!("virtual_server {} {PORT}", self.lab.vips()[0]), &body)
     }
-}
-
-fn sync_group() -> String {
-    let members = block("group", &format!("vrid{FIRST_VRID}\nvrid{}", FIRST_VRID + 1));
-    block("vrrp_sync_group both", &format!("{members}sync_group_tracking_weight"))
-}
-
-fn block(heading: &str, body: &str) -> String {
-    format!("{heading} {{\n{body}\n}}\n")
 }

@@ -10,24 +10,22 @@ mod check;
 mod client;
 mod cluster;
 mod configuration;
-mod lab;
 mod launcher;
 mod measurement;
 mod report;
 mod scenario;
 mod service;
-mod timeline;
 mod trace;
 mod trial;
 
-use std::path::PathBuf;
-use std::{fs, io};
+use std::io;
 
 pub(crate) use launcher::{TRIAL, trial_main};
-use scenario::{Event, Network, Program, Scenario, Setup};
+use scenario::{Event, Scenario, Setup};
 use vrrpd_test_support::command::print_line;
 
-const DEFAULT_CHART: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/outage.svg");
+use crate::bar_chart;
+use crate::pair::{Network, Program};
 
 pub(crate) fn run(rounds: usize) -> io::Result<()> {
     let mut scenarios = Vec::new();
@@ -38,11 +36,7 @@ pub(crate) fn run(rounds: usize) -> io::Result<()> {
     }
     let results = launcher::measure(&scenarios, rounds)?;
     report::print(&results, |scenario| scenario.setup().name().to_owned())?;
-
-    let file = PathBuf::from(std::env::var_os("OUTAGE_CHART").unwrap_or_else(|| DEFAULT_CHART.into()));
-    fs::write(&file, chart::draw(&results))
-        .map_err(|error| io::Error::other(format!("cannot write {}: {error}", file.display())))?;
-    print_line(&format!("\nchart: {}", file.display()))
+    bar_chart::save(&chart::draw(&results), "OUTAGE_CHART", "outage.svg")
 }
 
 pub(crate) fn run_variants(rounds: usize) -> io::Result<()> {

@@ -1,13 +1,11 @@
 //! What one trial measures: an event, the daemons and their network.
 
-use std::path::PathBuf;
+use std::fmt;
 use std::time::Duration;
-use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_test_support::keepalived;
 
-use crate::contestant::vrrpd;
+use crate::pair::{Network, Node, Program};
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Scenario {
@@ -196,72 +194,6 @@ impl Setup {
         match self {
             Self::Keepalived | Self::TunedKeepalived => Program::Keepalived,
             Self::Vrrpd | Self::FastHandover => Program::Vrrpd,
-        }
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(super) enum Network {
-    Ipv4,
-    Ipv6,
-    Vmac,
-    Unicast,
-    SyncGroup,
-    Ipvs,
-}
-
-impl Network {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Ipv4, Self::Ipv6, Self::Vmac, Self::Unicast, Self::SyncGroup, Self::Ipvs];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Ipv4 => "IPv4",
-            Self::Ipv6 => "IPv6",
-            Self::Vmac => "VMAC",
-            Self::Unicast => "unicast",
-            Self::SyncGroup => "sync group",
-            Self::Ipvs => "IPVS",
-        }
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(super) enum Program {
-    Vrrpd,
-    Keepalived,
-}
-
-impl Program {
-    pub(super) fn path(self) -> io::Result<PathBuf> {
-        match self {
-            Self::Vrrpd => vrrpd(),
-            Self::Keepalived => keepalived::path(),
-        }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Vrrpd => "vrrpd",
-            Self::Keepalived => "keepalived",
-        }
-    }
-}
-
-/// A node, named after its role before the event.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Node {
-    Master,
-    Backup,
-}
-
-impl Node {
-    pub(super) const ALL: [Self; 2] = [Self::Master, Self::Backup];
-
-    pub(super) fn peer(self) -> Self {
-        match self {
-            Self::Master => Self::Backup,
-            Self::Backup => Self::Master,
         }
     }
 }

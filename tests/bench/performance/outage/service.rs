@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::oneshot;
 use vrrpd_test_support::namespace::write_sysctl;
 
-use super::lab::Lab;
-use super::scenario::Node;
+use crate::pair::Node;
+use crate::pair::lab::Lab;
 
 pub(super) const PORT: u16 = 80;
 

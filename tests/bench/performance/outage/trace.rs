@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use super::scenario::Node;
+use crate::pair::Node;
 
 /// A later reply counts as lost. Otherwise, requests that are queued for address resolution would hide an outage.
 /// Linux repeats an ARP request after a second, and a busy guest delays replies by up to 300 ms.

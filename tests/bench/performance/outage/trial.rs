@@ -15,10 +15,11 @@ use vrrpd_test_support::lan::now;
 use super::check;
 use super::client::sleep_until;
 use super::cluster::Cluster;
-use super::lab::Lab;
 use super::measurement::{Figure, Measurement};
-use super::scenario::{Event, Node, Scenario};
+use super::scenario::{Event, Scenario};
 use crate::load::millis;
+use crate::pair::Node;
+use crate::pair::lab::Lab;
 
 const PAUSE: Duration = Duration::from_millis(40);
 /// The default of `garp_master_delay`, after which a new master repeats its gratuitous ARPs.

@@ -5,15 +5,15 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::lan::now;
 use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
+use vrrpd_test_support::lan::{Daemon, now};
 
+use super::Node;
 use super::lab::Lab;
-use super::scenario::Node;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) struct Timeline<'a> {
+pub(crate) struct Timeline<'a> {
     lab: &'a Lab,
     node: Node,
     observer: Observer,
@@ -29,44 +29,55 @@ struct Assignment {
 }
 
 impl<'a> Timeline<'a> {
-    pub(super) fn start(lab: &'a Lab, node: Node) -> io::Result<Self> {
+    pub(crate) fn start(lab: &'a Lab, node: Node) -> io::Result<Self> {
         let observer = Observer::new(lab.host(node))?;
         Ok(Self { lab, node, observer, adverts: Vec::new(), assignments: Vec::new() })
     }
 
     /// Waits for the node's next advert, and returns its time.
-    pub(super) fn next_advert(&mut self) -> io::Result<Duration> {
+    pub(crate) fn next_advert(&mut self) -> io::Result<Duration> {
         self.first_advert_after(now())
     }
 
     /// Returns the time of the node's first advert after `time`, and waits for it if necessary.
-    pub(super) fn first_advert_after(&mut self, time: Duration) -> io::Result<Duration> {
+    pub(crate) fn first_advert_after(&mut self, time: Duration) -> io::Result<Duration> {
         self.wait_until("send an advert", |timeline| timeline.adverts.last() > Some(&time))?;
         Ok(self.adverts[self.adverts.partition_point(|advert| *advert <= time)])
     }
 
-    pub(super) fn wait_for_takeover(&mut self) -> io::Result<()> {
+    pub(crate) fn wait_for_takeover(&mut self) -> io::Result<()> {
         self.wait_until("add the VIPs", |timeline| timeline.vips_held() == timeline.lab.vips().len())
     }
 
-    pub(super) fn wait_for_release(&mut self) -> io::Result<()> {
+    pub(crate) fn wait_for_release(&mut self) -> io::Result<()> {
         self.wait_until("remove the VIPs", |timeline| timeline.vips_held() == 0)
     }
 
+    /// Waits until `peer` is this node's backup. A backup sends no packets, so only its log shows that it has started.
+    pub(crate) fn wait_for_backup(&mut self, peer: &Daemon<'_>) -> io::Result<()> {
+        let deadline = now() + TIMEOUT;
+        while !peer.log().contains("Entering BACKUP STATE") {
+            if self.next_advert()? > deadline {
+                return Err(io::Error::other(format!("the backup did not start within {TIMEOUT:?}")));
+            }
+        }
+        Ok(())
+    }
+
     /// The namespace of a killed daemon keeps its VIPs, unlike a host without power.
-    pub(super) fn record_power_loss(&mut self, time: Duration) {
+    pub(crate) fn record_power_loss(&mut self, time: Duration) {
         for &vip in self.lab.vips() {
             self.record_removal(vip, time);
         }
     }
 
     /// Counts how often the node added `vip` during `period`.
-    pub(super) fn takeovers(&self, vip: IpAddr, period: &Range<Duration>) -> usize {
+    pub(crate) fn takeovers(&self, vip: IpAddr, period: &Range<Duration>) -> usize {
         self.periods_with(vip).filter(|held| period.contains(&held.start)).count()
     }
 
     /// Returns for how much of `period` both this node and `peer` held `vip`.
-    pub(super) fn overlap(&self, peer: &Self, vip: IpAddr, period: &Range<Duration>) -> Duration {
+    pub(crate) fn overlap(&self, peer: &Self, vip: IpAddr, period: &Range<Duration>) -> Duration {
         let mut overlap = Duration::ZERO;
         for ours in self.periods_with(vip) {
             for theirs in peer.periods_with(vip) {

@@ -11,13 +11,13 @@ use vrrpd_test_support::lan::switch::{Switch, hosts_on_a_switch};
 use vrrpd_test_support::namespace::write_sysctl;
 use vrrpd_test_support::sandbox;
 
-use super::scenario::{Network, Node};
+use super::{Network, Node};
 
 const VIP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 100));
 const SECOND_VIP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 101));
 const IPV6_VIP: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0x100));
 
-pub(super) struct Lab {
+pub(crate) struct Lab {
     network: Network,
     nodes: [Host; 2],
     /// With IPVS, each node forwards to a real server of its own, so that a reply identifies the node.
@@ -28,7 +28,7 @@ pub(super) struct Lab {
 }
 
 impl Lab {
-    pub(super) fn new(network: Network) -> io::Result<Self> {
+    pub(crate) fn new(network: Network) -> io::Result<Self> {
         let directory = sandbox::directory();
         let ([master, backup, client, real_servers @ ..], switch) = hosts_on_a_switch::<5>()?;
         match network {
@@ -39,8 +39,12 @@ impl Lab {
         Ok(Self { network, nodes: [master, backup], real_servers, client, switch, directory })
     }
 
+    pub(crate) fn network(&self) -> Network {
+        self.network
+    }
+
     /// Returns the VIP of each instance.
-    pub(super) fn vips(&self) -> &'static [IpAddr] {
+    pub(crate) fn vips(&self) -> &'static [IpAddr] {
         match self.network {
             Network::Ipv6 => &[IPV6_VIP],
             Network::SyncGroup => &[VIP, SECOND_VIP],
@@ -48,25 +52,25 @@ impl Lab {
         }
     }
 
-    pub(super) fn host(&self, node: Node) -> &Host {
+    pub(crate) fn host(&self, node: Node) -> &Host {
         &self.nodes[node as usize]
     }
 
     /// Returns the host that replies to the requests that `node` receives.
-    pub(super) fn server(&self, node: Node) -> &Host {
+    pub(crate) fn server(&self, node: Node) -> &Host {
         if self.network == Network::Ipvs { &self.real_servers[node as usize] } else { self.host(node) }
     }
 
-    pub(super) fn client(&self) -> &Host {
+    pub(crate) fn client(&self) -> &Host {
         &self.client
     }
 
-    pub(super) fn directory(&self) -> &Path {
+    pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
     /// Connects the master to the switch or isolates it. It keeps its carrier either way.
-    pub(super) fn connect_master(&self, is_connected: bool) -> io::Result<()> {
+    pub(crate) fn connect_master(&self, is_connected: bool) -> io::Result<()> {
         self.switch.connect(self.host(Node::Master), is_connected)
     }
 }
