@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits
-//! client outages, the largest configurations, busy hosts, scripts, load balancing, BFD and probes.
+//! client outages, broken connections, the largest configurations, busy hosts, scripts, load balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
@@ -11,6 +11,7 @@ mod balancing;
 mod bar_chart;
 mod busy;
 mod check_speed;
+mod connections;
 mod contestant;
 mod daemons;
 mod footprint;
@@ -36,9 +37,11 @@ use std::time::Duration;
 use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
+use crate::connections::accept_rate;
 use crate::rounds::ROUNDS;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
+    connections [variants] [NAME...] [MOVES] | accept_rate [ROUNDS] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
@@ -48,6 +51,9 @@ const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [
 const ALL: &[&str] = &[
     "outage",
     "outage variants",
+    "connections",
+    "connections variants 2",
+    "accept_rate",
     "balancing",
     "daemons 1",
     "steady here 3",
@@ -71,6 +77,14 @@ fn main() -> ExitCode {
         ["outage", "variants", rounds @ ..] => outage::run_variants(number_or(rounds, 1)?),
         ["outage", rounds @ ..] => outage::run(number_or(rounds, 3)?),
         [outage::TRIAL, scenario] => outage::trial_main(scenario),
+        ["connections", arguments @ ..] => {
+            let (moves, names): (Vec<_>, Vec<_>) =
+                arguments.iter().partition(|argument| argument.parse::<i64>().is_ok());
+            connections::run(&names, number_or(&moves, 20)?)
+        }
+        [connections::TRIAL, scenario] => connections::trial_main(scenario),
+        ["accept_rate", rounds @ ..] => accept_rate::run(number_or(rounds, 9)?),
+        [accept_rate::TRIAL, setup] => accept_rate::trial_main(setup),
         ["steady", arguments @ ..] => {
             let (options, rounds): (Vec<_>, Vec<_>) =
                 arguments.iter().partition(|argument| ["quick", "here"].contains(argument));

@@ -20,7 +20,7 @@ const IPV6_VIP: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0x10
 pub(crate) struct Lab {
     network: Network,
     nodes: [Host; 2],
-    /// With IPVS, each node forwards to a real server of its own, so that a reply identifies the node.
+    /// With IPVS or SNAT, each node forwards to a real server of its own, so that a reply identifies the node.
     real_servers: [Host; 2],
     client: Host,
     switch: Switch,
@@ -58,7 +58,11 @@ impl Lab {
 
     /// Returns the host that replies to the requests that `node` receives.
     pub(crate) fn server(&self, node: Node) -> &Host {
-        if self.network == Network::Ipvs { &self.real_servers[node as usize] } else { self.host(node) }
+        if self.network == Network::Ipvs { self.real_server(node) } else { self.host(node) }
+    }
+
+    pub(crate) fn real_server(&self, node: Node) -> &Host {
+        &self.real_servers[node as usize]
     }
 
     pub(crate) fn client(&self) -> &Host {
@@ -72,6 +76,10 @@ impl Lab {
     /// Connects the master to the switch or isolates it. It keeps its carrier either way.
     pub(crate) fn connect_master(&self, is_connected: bool) -> io::Result<()> {
         self.switch.connect(self.host(Node::Master), is_connected)
+    }
+
+    pub(crate) fn set_master_carrier(&self, is_up: bool) -> io::Result<()> {
+        self.switch.set_carrier(self.host(Node::Master), is_up)
     }
 }
 
