@@ -83,7 +83,7 @@ fn main() -> ExitCode {
             connections::run(&names, number_or(&moves, 20)?)
         }
         [connections::TRIAL, scenario] => connections::trial_main(scenario),
-        ["accept_rate", rounds @ ..] => accept_rate::run(number_or(rounds, 9)?),
+        ["accept_rate", rounds @ ..] => accept_rate::run(number_or(rounds, ROUNDS)?),
         [accept_rate::TRIAL, setup] => accept_rate::trial_main(setup),
         ["steady", arguments @ ..] => {
             let (options, rounds): (Vec<_>, Vec<_>) =

@@ -1,7 +1,7 @@
-//! Compares the rate at which a node accepts connections while it forwards with its rate before any move.
+//! Compares the rate at which a new master accepts connections while it forwards with the usual rate of a master.
 //!
-//! The VIP moves away and back, so that both rates are those of the same node and the same HAProxy. vrrpd without
-//! `drain_connections` goes through the same steps, and its ratio shows the noise of the measurement.
+//! The machine's speed changes within seconds. So the usual rate comes from an identical pair whose VIP never moves, and
+//! the clients alternate between both pairs. The ratio of vrrpd without `drain_connections` shows the remaining noise.
 
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -9,7 +9,6 @@ use std::{io, thread};
 
 use serde::{Deserialize, Serialize};
 use vrrpd_test_support::command::print_line;
-use vrrpd_test_support::namespace::write_sysctl;
 
 use super::backend::CHUNK_INTERVAL;
 use super::cluster::Cluster;
@@ -25,17 +24,19 @@ use crate::table::Samples;
 pub(crate) const TRIAL: &str = "__accept_rate";
 /// The smallest acceptable ratio of the two rates.
 const GOAL: f64 = 0.9;
-const WINDOW: Duration = Duration::from_secs(2);
+/// The clients load each pair for this long before they turn to the other one.
+const WINDOW: Duration = Duration::from_millis(50);
+const WINDOWS_PER_PAIR: u32 = 40;
 /// Enough clients to keep HAProxy busy. Each opens its next connection when the previous one has ended.
 const CLIENTS: usize = 4;
-/// The duration of the download that the node forwards, which must outlast the move back and the window.
-const DOWNLOAD_TIME: Duration = Duration::from_secs(8);
+/// The duration of the download that the node forwards, which must outlast the switchover and all windows.
+const DOWNLOAD_TIME: Duration = Duration::from_secs(10);
 
 /// Connections per second.
 #[derive(Serialize, Deserialize)]
 struct Rates {
-    before: f64,
-    after: f64,
+    usual: f64,
+    after_move: f64,
 }
 
 pub(crate) fn run(rounds: usize) -> io::Result<()> {
@@ -50,7 +51,7 @@ pub(crate) fn run(rounds: usize) -> io::Result<()> {
     print_line(&format!(
         "Connections per second, as median (range). The goal is a ratio of at least {GOAL}."
     ))?;
-    print_line(&format!("{:<20}{:>24}{:>24}{:>20}", "", "before any move", "after a takeover", "ratio"))?;
+    print_line(&format!("{:<20}{:>24}{:>24}{:>20}", "", "usual", "after a switchover", "ratio"))?;
     print_row(Setup::Vrrpd, &without_drain)?;
     print_row(Setup::Drain, &with_drain)
 }
@@ -61,43 +62,36 @@ pub(crate) fn trial_main(setup: &str) -> io::Result<()> {
 
 fn print_row(setup: Setup, rounds: &[Rates]) -> io::Result<()> {
     let column = |figure: fn(&Rates) -> f64| rounds.iter().map(figure).collect::<Samples>().to_string();
-    let before = column(|rates| rates.before);
-    let after = column(|rates| rates.after);
-    let ratio = column(|rates| rates.after / rates.before);
-    print_line(&format!("{:<20}{before:>24}{after:>24}{ratio:>20}", setup.name()))
+    let usual = column(|rates| rates.usual);
+    let after_move = column(|rates| rates.after_move);
+    let ratio = column(|rates| rates.after_move / rates.usual);
+    print_line(&format!("{:<20}{usual:>24}{after_move:>24}{ratio:>20}", setup.name()))
 }
 
 fn run_trial(setup: Setup) -> io::Result<Rates> {
-    let topology = Topology::new(Variant::Ipv4)?;
-    let lab = topology.lab();
-    for host in [lab.host(Node::Master), lab.client()] {
-        // The sockets that the first window leaves in TIME-WAIT would slow down the second one.
-        host.inside(|| {
-            write_sysctl("net/ipv4/tcp_max_tw_buckets", "0");
-            Ok(())
-        })?;
-    }
-    let mut cluster = Cluster::new(&topology, Scenario::new(Variant::Ipv4, Move::Back, setup))?;
-    measure(&topology, &mut cluster, setup)
-        .map_err(|error| io::Error::other(format!("{error}\n{}", cluster.logs())))
-}
+    let steady = Topology::new(Variant::Ipv4)?;
+    let moving = Topology::new(Variant::Ipv4)?;
+    let _steady_cluster = start_cluster(&steady, setup)?;
+    let mut cluster = start_cluster(&moving, setup)?;
 
-fn measure(topology: &Topology, cluster: &mut Cluster<'_>, setup: Setup) -> io::Result<Rates> {
-    cluster.start_master()?;
-    cluster.start_backup()?;
-    let before = measure_rate(topology)?;
-
-    cluster.switch_over()?;
-    let connection = topology.lab().client().inside(|| connect(topology))?;
+    let connection = moving.lab().client().inside(|| connect(&moving))?;
     let chunks = DOWNLOAD_TIME.div_duration_f64(CHUNK_INTERVAL) as usize;
     let download = thread::spawn(move || request::fetch(connection, chunks));
-    cluster.switch_back()?;
-    let after = measure_rate(topology)?;
+    cluster.switch_over()?;
+    let rates = measure_rates(&steady, &moving);
+    print_line(&cluster.logs())?;
 
     if setup == Setup::Drain {
         require_forwarding(download)?;
     }
-    Ok(Rates { before, after })
+    rates
+}
+
+fn start_cluster(topology: &Topology, setup: Setup) -> io::Result<Cluster<'_>> {
+    let mut cluster = Cluster::new(topology, Scenario::new(Variant::Ipv4, Move::Switchover, setup))?;
+    cluster.start_master()?;
+    cluster.start_backup()?;
+    Ok(cluster)
 }
 
 /// A node whose table of connections is full stops forwarding, and its rate would then look better than it is.
@@ -106,32 +100,40 @@ fn require_forwarding(download: thread::JoinHandle<Result<Response, Breakage>>) 
     let result = download.join().expect("the client has not panicked");
     let response =
         result.map_err(|breakage| io::Error::other(format!("the forwarded download {breakage}")))?;
-    if has_ended_early || response.node() != Node::Backup {
+    if has_ended_early || response.node() != Node::Master {
         return Err(io::Error::other("the download was not forwarded throughout the measurement"));
     }
     Ok(())
 }
 
-fn measure_rate(topology: &Topology) -> io::Result<f64> {
-    let deadline = Instant::now() + WINDOW;
-    let client = || topology.lab().client().inside(|| count_requests(topology, deadline));
-    let total: usize = thread::scope(|scope| {
-        let clients: Vec<_> = (0..CLIENTS).map(|_| scope.spawn(client)).collect();
-        clients
-            .into_iter()
-            .map(|client| client.join().expect("the client has not panicked"))
-            .sum::<io::Result<_>>()
-    })?;
-    Ok(total as f64 / WINDOW.as_secs_f64())
+fn measure_rates(steady: &Topology, moved: &Topology) -> io::Result<Rates> {
+    let mut usual = 0;
+    let mut after_move = 0;
+    for _ in 0..WINDOWS_PER_PAIR {
+        usual += run_window(steady, Node::Master)?;
+        after_move += run_window(moved, Node::Backup)?;
+    }
+    let seconds = (WINDOW * WINDOWS_PER_PAIR).as_secs_f64();
+    Ok(Rates { usual: usual as f64 / seconds, after_move: after_move as f64 / seconds })
 }
 
-/// Counts the connections that the master serves until `deadline`. A broken one is an error.
-fn count_requests(topology: &Topology, deadline: Instant) -> io::Result<usize> {
+/// Returns the number of connections that `node` serves in one window.
+fn run_window(topology: &Topology, node: Node) -> io::Result<usize> {
+    let deadline = Instant::now() + WINDOW;
+    let client = || topology.lab().client().inside(|| count_requests(topology, node, deadline));
+    thread::scope(|scope| {
+        let clients: Vec<_> = (0..CLIENTS).map(|_| scope.spawn(client)).collect();
+        clients.into_iter().map(|client| client.join().expect("the client has not panicked")).sum()
+    })
+}
+
+/// Counts the connections that `node` serves until `deadline`. A broken one is an error.
+fn count_requests(topology: &Topology, node: Node, deadline: Instant) -> io::Result<usize> {
     let mut served = 0;
     while Instant::now() < deadline {
         let response = request::fetch(connect(topology)?, 0)
             .map_err(|breakage| io::Error::other(format!("a new connection {breakage}")))?;
-        if response.node() == Node::Master {
+        if response.node() == node {
             served += 1;
         }
     }
