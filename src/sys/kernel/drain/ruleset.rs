@@ -208,7 +208,10 @@ fn on_ethernet(rule: Expressions) -> Expressions {
 /// Completes a rule so that it drops the `segments` for a draining VIP that are not sent to the interface's own address.
 fn drop_misdirected(family: Family, device: Device<'_>, segments: Expressions) -> Expressions {
     let draining = Layout::of(family).load_destination(segments).looked_up_in(&Set::Draining.name(family));
-    on_ethernet(draining).load(Header::Link, DESTINATION_MAC, 6).is_not(&device.mac.0).verdict(Verdict::Drop)
+    on_ethernet(draining)
+        .load(Header::Link, DESTINATION_MAC, 6)
+        .differs_from(&device.mac.0)
+        .verdict(Verdict::Drop)
 }
 
 fn forwarding_rule(family: Family, device: Device<'_>) -> Expressions {

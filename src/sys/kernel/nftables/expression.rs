@@ -125,7 +125,7 @@ impl Expressions {
     }
 
     /// Matches if the first nftables register differs from `value`.
-    pub(crate) fn is_not(self, value: &[u8]) -> Self {
+    pub(crate) fn differs_from(self, value: &[u8]) -> Self {
         self.compare(FIRST, NOT_EQUAL, value)
     }
 
