@@ -158,7 +158,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         ("drain-without-effect", draining("").replace("/24", "/24 dev eth1"), draining("")),
         (
             "drain-without-effect",
-            draining("") + &server_group("fwmark 1"),
+            draining("") + &server_group("fwmark 1").replace(" protocol TCP\n", ""),
             draining("") + &server_group("10.0.0.9 80"),
         ),
         (
