@@ -64,6 +64,12 @@ pub enum NextHop {
 /// An action for one instance. It is performed in order with the instance's other actions.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DrainAction {
+    /// Create the chains that [`Self::Forward`] will need, and keep them until the given time. That takes milliseconds,
+    /// in which a new master with a virtual MAC address would lose the packets that its first advert has attracted.
+    Prepare {
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
     /// Forward the segments of unknown connections until the given time, and end [`Self::DropMisdirected`]. The
     /// instance's later actions must wait for the rules.
     Forward {

@@ -18,6 +18,8 @@ use crate::vrrp::InstanceId;
 const RESET_MARGIN: Duration = Duration::from_millis(250);
 /// How long after the successor's first advert new connections can still arrive here.
 const SETTLE_TIME: Duration = Duration::from_millis(500);
+/// For how long after an expected takeover its chains stay, because the rest of a sync group may be due later.
+const PREPARATION_MARGIN: Duration = Duration::from_secs(1);
 /// The pause between two counts of the connections is this multiple of their duration, because each visits every
 /// connection of the host.
 const PAUSE_PER_COUNT: u32 = 10;
@@ -38,6 +40,11 @@ impl DrainSettings {
     pub(crate) fn new(id: InstanceId, instance: &VrrpInstance, target: DrainTarget) -> Option<Self> {
         let time = instance.drain_connections?;
         Some(Self { id, name: instance.name.as_str().into(), target: Arc::new(target), time })
+    }
+
+    /// Returns the action that prepares the host for a takeover from a predecessor `at` that time.
+    pub(crate) fn prepare_takeover(&self, at: Instant) -> Action {
+        self.action(DrainAction::Prepare { target: self.target.clone(), until: at + PREPARATION_MARGIN })
     }
 
     fn action(&self, action: DrainAction) -> Action {

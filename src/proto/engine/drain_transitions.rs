@@ -47,6 +47,17 @@ impl DrainTransition {
         Some(Self { id, tenure: Tenure::of(election, now), predecessor: election.predecessor(now) })
     }
 
+    /// Returns the action for a backup that the event has left about to take over from a predecessor.
+    pub(super) fn preparation(
+        self,
+        instance: &Instance,
+        drains: &Drains,
+        cx: &Environment<'_>,
+    ) -> Option<Action> {
+        let at = instance.election().imminent_takeover(cx.now)?;
+        Some(drain_settings(self.id, instance, drains, cx)?.prepare_takeover(at))
+    }
+
     /// Handles the state that the event has left, before the instance's `actions` are forwarded. Returns the actions
     /// that must follow those.
     pub(super) fn finish(

@@ -165,6 +165,13 @@ impl Elections {
         }
         cx.operator.commands_mut().touch(id);
 
+        if let Some(drain) = drain
+            && let Some(preparation) = drain.preparation(&self.instances[slot], &self.drains, cx)
+        {
+            cx.out.push(preparation);
+            self.is_timer_only = false;
+        }
+
         let mut after_vips = Vec::new();
         if let Some(drain) = drain.filter(|_| after.0 != before.0) {
             let unit = self.unit_health(slot);

@@ -1414,6 +1414,14 @@ impl Election {
         preempted.map(|peer| peer.address).or(backup.released_by)
     }
 
+    /// Returns when a backup will take over from its [`Self::predecessor`], if that is within two advert intervals.
+    pub fn imminent_takeover(&self, now: Instant) -> Option<Instant> {
+        if self.predecessor(now).is_none() || !self.conditions.may_be_master() || self.is_ready_to_claim() {
+            return None;
+        }
+        self.deadline().filter(|at| *at <= now + self.master_interval.duration() * 2)
+    }
+
     /// Returns the priority of the last master that the instance accepted, even if that master is gone.
     pub fn last_master(&self) -> Option<Priority> {
         self.last_master

@@ -90,8 +90,8 @@ pub(super) fn perform(
             hosts[host].tcp.set_rules(instance, rules);
         }
         DrainAction::Keep { target, until } => hosts[host].tcp.add_to_loopback(target, *until + clock_lag),
-        // It covers the time that a real host needs for its rules.
-        DrainAction::DropMisdirected { .. } => {}
+        // They cover the time that a real host needs for its rules.
+        DrainAction::Prepare { .. } | DrainAction::DropMisdirected { .. } => {}
         DrainAction::Reset(target) => {
             for &vip in target.vips() {
                 let is_sent = is_local(&hosts[host], now, vip);

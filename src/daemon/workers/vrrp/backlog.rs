@@ -94,6 +94,9 @@ impl Backlog {
     pub(super) fn push_drain(&mut self, id: InstanceId, action: DrainAction) {
         let mut push = |step| self.enqueue(Some(id), Work::Single(Slice::Drain(id, step)));
         match action {
+            DrainAction::Prepare { target, until } => {
+                push(DrainStep::ChangeRules(RuleChange::Prepare { target, until }));
+            }
             DrainAction::Forward { target, to, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until }));
             }

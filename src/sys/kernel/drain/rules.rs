@@ -14,7 +14,7 @@ use vrrpd_proto::drain::{DrainTarget, NextHop};
 use vrrpd_proto::engine::InstanceId;
 
 use super::ruleset::MAX_CONNECTIONS;
-use super::table::{DrainTable, Draining, Forwarding, Policies};
+use super::table::{DrainTable, Draining, Forwarding, Policies, Prepared};
 use super::{connections, neighbor};
 use crate::kernel::{SelectedRoute, now, route_to};
 
@@ -24,6 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A change of one instance's rules. The variants are those of [`vrrpd_proto::drain::DrainAction`].
 #[derive(Debug, PartialEq)]
 pub enum RuleChange {
+    Prepare { target: Arc<DrainTarget>, until: Instant },
     Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant },
     StopForwarding,
     DropMisdirected { target: Arc<DrainTarget>, until: Instant },
@@ -86,7 +87,11 @@ impl DrainRules {
     pub(in crate::kernel) fn change(&mut self, instance: InstanceId, change: RuleChange) {
         self.is_outdated = true;
         match change {
+            RuleChange::Prepare { target, until } => {
+                self.policies.prepared.insert(instance, Prepared { target, until });
+            }
             RuleChange::Forward { target, to, until } => {
+                self.policies.prepared.remove(&instance);
                 self.policies.draining.remove(&instance);
                 if let Some(to) = self.resolve(&target, to) {
                     self.policies.forwarding.insert(instance, Forwarding { target, to, until });
@@ -186,6 +191,13 @@ impl DrainRules {
     /// Restores a table that another process has deleted, and reports the instances whose forwarding has stopped.
     pub(in crate::kernel) fn check(&mut self) {
         self.next_check = now() + CHECK_INTERVAL;
+        self.policies.prepared.retain(|_, prepared| prepared.until > now());
+        if self.policies.is_empty() {
+            // The expected takeover has not happened.
+            self.is_outdated = true;
+            return self.apply();
+        }
+
         let Some(table) = &mut self.table else { return };
         if !table.exists() {
             warn!("another process removed the nftables table of `drain_connections`; restoring it");

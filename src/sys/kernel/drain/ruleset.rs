@@ -170,18 +170,21 @@ pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Ve
     messages
 }
 
-fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
+fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
     let layout = Layout::of(family);
     let name = |set: Set| set.name(family);
     let vip = || layout.load_destination(layout.segments());
     let syn = || layout.segments().load(Header::Transport, TCP_FLAGS, 1).mask(&[SYN]).is(&[SYN]);
 
+    let own = layout.load_connection(layout.segments(), NetdevHook::Ingress).looked_up_in(&name(Set::Own));
     let balanced = vip()
         .append(layout.address.bytes, Header::Transport, DESTINATION_PORT, 2)
         .looked_up_in(&name(Set::Balanced));
     let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));
     [
+        // Most segments match this rule, which spares them the other lookups.
+        own.verdict(Verdict::Accept),
         vip().looked_up_in(&name(Set::Overflow)).verdict(Verdict::Accept),
         balanced.verdict(Verdict::Accept),
         recorded.verdict(Verdict::Accept),

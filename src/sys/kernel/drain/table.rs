@@ -1,4 +1,5 @@
-//! The netdev table of `drain_connections` in the kernel. It exists only while an instance drains or forwards.
+//! The netdev table of `drain_connections` in the kernel. It exists only while an instance drains or forwards, or is
+//! about to forward.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,6 +26,12 @@ const RECORDING_MARGIN: Duration = Duration::from_secs(2);
 /// Number of connections that one transaction adds, which must fit the socket's send buffer.
 const CONNECTIONS_PER_TRANSACTION: usize = 20_000;
 
+/// An instance whose interface needs the chains, because it is about to forward.
+pub(super) struct Prepared {
+    pub(super) target: Arc<DrainTarget>,
+    pub(super) until: Instant,
+}
+
 /// An instance whose unknown segments are forwarded.
 pub(super) struct Forwarding {
     pub(super) target: Arc<DrainTarget>,
@@ -41,18 +48,21 @@ pub(super) struct Draining {
 /// What the table should do, by instance.
 #[derive(Default)]
 pub(super) struct Policies {
+    pub(super) prepared: BTreeMap<InstanceId, Prepared>,
     pub(super) forwarding: BTreeMap<InstanceId, Forwarding>,
     pub(super) draining: BTreeMap<InstanceId, Draining>,
 }
 
 impl Policies {
     pub(super) fn is_empty(&self) -> bool {
-        self.forwarding.is_empty() && self.draining.is_empty()
+        self.prepared.is_empty() && self.forwarding.is_empty() && self.draining.is_empty()
     }
 
     fn targets(&self) -> impl Iterator<Item = &DrainTarget> {
+        let prepared = self.prepared.values().map(|one| &*one.target);
         let forwarding = self.forwarding.values().map(|one| &*one.target);
-        forwarding.chain(self.draining.values().map(|one| &*one.target))
+        let draining = self.draining.values().map(|one| &*one.target);
+        prepared.chain(forwarding).chain(draining)
     }
 }
 

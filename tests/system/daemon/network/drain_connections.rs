@@ -231,6 +231,22 @@ fn when_the_time_is_up_the_rest_is_reset_and_both_nodes_are_restored() {
 }
 
 #[test]
+fn a_backup_creates_the_chains_before_a_takeover_and_removes_them_if_it_does_not_happen() {
+    let pair = Pair::start_in(Lab::new(3), Protocol::V3, &[KEYWORD]);
+    // The master's priority 0 reaches both backups, and the one with the higher priority takes over.
+    let bystander = pair.lab.host(3);
+    let original = Settings::of(&bystander);
+    let third = bystander.start_copy(&pair.protocol.configuration(3, LOW / 2, &[KEYWORD]), &[]);
+    command(&third, &["wait", "VI_1", "served"]);
+    assert_eq!(Settings::of(&bystander), original);
+
+    pair.nodes[0].signal(Signal::SIGTERM);
+    pair.lab.wait(LIMIT, "node 3 has the chains", || Settings::of(&bystander) != original);
+    pair.lab.wait(LIMIT, "node 3 has removed the chains", || Settings::of(&bystander) == original);
+    third.assert_logged("Entering MASTER", 0);
+}
+
+#[test]
 fn a_stop_waits_for_the_drain_until_a_second_signal() {
     let pair = Pair::start(Protocol::V3, &[KEYWORD]);
     let mut connection = pair.connect(0);
