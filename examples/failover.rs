@@ -1,11 +1,12 @@
 //! Shows a failover as a client sees it: the service on the master fails, its health check lowers the priority, and the
-//! virtual IP (VIP) moves to the other node and later back. Finally, the daemon on the master restarts.
+//! virtual IP (VIP) moves to the other node and later back. Then the daemon on the master restarts. Finally, a
+//! download survives a switchover.
 //!
 //! Run it with `examples/failover.sh`, or with `cargo run --release --example failover`. It needs root or unprivileged
 //! user namespaces, and does not change the network of the host.
 
-use std::io;
-use std::net::Ipv4Addr;
+use std::io::{self, Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,6 +21,11 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 /// Timeout for each step of the demonstration.
 const TIMEOUT: Duration = Duration::from_secs(30);
+const DOWNLOAD_PORT: u16 = 8080;
+/// The size of the download, in bytes.
+const DOWNLOAD_SIZE: usize = 2_000_000;
+/// A chunk fits into a socket's default buffer, so that one thread can drive both ends of the download.
+const CHUNK_SIZE: usize = 10_000;
 
 fn main() -> ExitCode {
     // `cargo run --example` does not build the vrrpd binary, so this program also runs as the daemon.
@@ -34,6 +40,7 @@ fn configuration(name: &str, priority: u8) -> String {
         "global_defs {{
             router_id {name}
             @vrrpd fast_handover
+            @vrrpd drain_connections 30
         }}
         vrrp_script port80 {{
             probe tcp 127.0.0.1:80
@@ -60,7 +67,7 @@ fn demonstrate() -> io::Result<()> {
     let ([host1, host2, client], _switch) = hosts_on_a_switch()?;
     let directory = tempfile::tempdir()?;
     print_line(&format!(
-        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with fast_handover and one advert a second.\n\
+        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with fast_handover and drain_connections.\n\
          Each checks its own service on port 80 every 200ms. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
     ))?;
 
@@ -100,8 +107,40 @@ fn demonstrate() -> io::Result<()> {
         requests.join().expect("the client does not panic").map_err(|error| lb1.with_log(&error))?;
         Ok(lb1)
     })?;
-    lb2.stop()?;
-    lb1.stop()
+
+    print_line("\n5. The client starts a download from lb1, and lb1 runs `vrrpd switchover web`.")?;
+    switch_over_during_download(&host1, &lb1, &client)
+        .map_err(|error| lb2.with_log(&lb1.with_log(&error)))?;
+    lb1.stop()?;
+    lb2.stop()
+}
+
+fn switch_over_during_download(host1: &Host, lb1: &Daemon<'_>, client: &Host) -> io::Result<()> {
+    let listener = host1.inside(|| TcpListener::bind((Ipv4Addr::UNSPECIFIED, DOWNLOAD_PORT)))?;
+    let mut download = client.inside(|| TcpStream::connect((VIP, DOWNLOAD_PORT)))?;
+    download.set_read_timeout(Some(TIMEOUT))?;
+    let (mut server, _client_address) = listener.accept()?;
+    server.set_nodelay(true)?;
+    transfer(&mut server, &mut download, DOWNLOAD_SIZE / 2)?;
+
+    run(lb1, &["switchover", "web"])?;
+    request_until(client, "lb2")?;
+    print_line("   The VIP moved to lb2, which answers new connections. Half of the download remains.")?;
+    print_status("lb1", lb1)?;
+
+    transfer(&mut server, &mut download, DOWNLOAD_SIZE / 2)
+        .map_err(|error| io::Error::other(format!("the download broke in the switchover: {error}")))?;
+    print_line(&format!("   The download is complete: {DOWNLOAD_SIZE} bytes from lb1, on one connection."))
+}
+
+/// Sends `size` bytes from one end of a connection to the other.
+fn transfer(server: &mut TcpStream, download: &mut TcpStream, size: usize) -> io::Result<()> {
+    let mut chunk = [0; CHUNK_SIZE];
+    for _ in 0..size / CHUNK_SIZE {
+        server.write_all(&chunk)?;
+        download.read_exact(&mut chunk)?;
+    }
+    Ok(())
 }
 
 fn wait_until_verified(daemon: &Daemon<'_>) -> io::Result<()> {
