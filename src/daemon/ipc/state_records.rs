@@ -46,8 +46,8 @@ const SERVICE: u64 = 16;
 /// Record type of a service that was removed from the configuration but has not stopped. The record holds the
 /// name hashes of its `vrrp_takeover` block and of the service.
 pub(crate) const LEFT_RUNNING: u64 = 66;
-/// A record in the state file that marks the separate file with the `vrrp_takeover` state as up to date. The older
-/// release 788821e does not preserve this record, so that file counts as stale after that release has run.
+/// A record in the state file that marks the separate file with the `vrrp_takeover` state as up to date. The
+/// second build of 0.1.0 does not preserve this record, so that file counts as stale after that build has run.
 pub(crate) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(crate) const LEASE: u64 = 64;
@@ -56,14 +56,14 @@ pub(crate) const LEASE_UNTIL: u64 = 65;
 pub(crate) const CHECK_UNKNOWN: u64 = 68;
 const CHECK_DOWN: u64 = 69;
 const CHECK_UP: u64 = 70;
-/// A record that shows that the writer saves sync groups and notify scripts. Releases up to 84e3157 drop it.
+/// A record that shows that the writer saves sync groups and notify scripts. Version 0.1.0 drops it.
 pub(crate) const HAS_NOTIFICATIONS: [u64; RECORD_WORDS] = [0, 0, 71];
 /// A sync group's record holds its name hash, and this number plus the state field of an instance's record.
 pub(crate) const GROUP: u64 = 72;
 /// Record type of a notify script that may still be running. The record holds the hash that identifies its instance or
 /// sync group, and a [`ProcessId`] or 0.
 pub(crate) const NOTIFY_SCRIPT: u64 = 76;
-/// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started. Releases up to 192e8d42 ignore it.
+/// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started. Versions up to 0.9.0 ignore it.
 const OVERTAKEN_SCRIPT: u64 = 77;
 /// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
 /// MASTER, FAULT, BACKUP and MASTER.

@@ -415,7 +415,7 @@ pub(crate) enum FromVrrp {
 pub(crate) enum QueuedScripts {
     #[default]
     None,
-    /// The state file lists them all. Releases up to 84e3157 would lose those of sync groups, and their order.
+    /// The state file lists them all. Version 0.1.0 would lose those of sync groups, and their order.
     Saved,
     /// Some belong to removed instances or sync groups, so another process would not run them.
     Unsaved,

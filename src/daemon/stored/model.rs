@@ -32,7 +32,8 @@ struct StoredGlobal {
     placeholders: Map<String, Value>,
 }
 
-/// Constant values for the rest of a configuration. Release 03e7378 rejects an inventory with missing fields.
+/// Constant values for the rest of a configuration. The first build of 0.1.0 rejects an inventory with
+/// missing fields.
 #[derive(Deserialize)]
 struct Placeholders {
     model: Map<String, Value>,

@@ -7,8 +7,8 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{InstanceKey, VrrpInstance};
 
-/// The properties by which an instance is recognized. Stored as JSON in the maintenance file, where releases up to
-/// 84e3157 write only the key.
+/// The properties by which an instance is recognized. Stored as JSON in the maintenance file, where version 0.1.0
+/// writes only the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceRef {
     #[serde(rename = "instance")]

@@ -52,7 +52,7 @@ impl PipeEnd {
         let access = match (pipe.mode() & 0o7777, opened) {
             (MARKED_MODE | STDERR_MODE, 0o400) if number == 2 => Access::Drains,
             (MARKED_MODE, 0o200 | 0o600) => Access::Writes,
-            // Release 84e3157 sets no mark, and starts no drain for the services that its agents leave running.
+            // Version 0.1.0 sets no mark, and starts no drain for the services that its agents leave running.
             (STDERR_MODE, 0o600) if descends_from_agent(process) => Access::Writes,
             _ => return None,
         };

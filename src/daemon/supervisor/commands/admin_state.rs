@@ -151,7 +151,7 @@ impl AdminStore {
         (self.instances.clone(), self.unmanaged.clone())
     }
 
-    /// Adds the names and VIPs that releases up to 84e3157 do not store. In an upgrade they are those of the `previous`
+    /// Adds the names and VIPs that version 0.1.0 does not store. In an upgrade they are those of the `previous`
     /// configuration. At a start, an unknown key is taken for the only instance of `model` with its VRID.
     pub(crate) fn identify(&mut self, previous: Option<&Model>, model: &Model) {
         if self.instances.is_empty() {

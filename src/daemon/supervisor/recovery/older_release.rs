@@ -1,4 +1,4 @@
-//! Reconstructs the notification records that releases up to 84e3157 do not write to the state file.
+//! Reconstructs the notification records that version 0.1.0 does not write to the state file.
 
 use std::ffi::OsString;
 use std::time::Duration;

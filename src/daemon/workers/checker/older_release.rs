@@ -1,4 +1,4 @@
-//! Infers the unfinished notify scripts after an upgrade from a release that does not record them, such as 84e3157.
+//! Infers the unfinished notify scripts after an upgrade from a version that does not record them, such as 0.1.0.
 
 use std::ffi::OsString;
 use std::fs;

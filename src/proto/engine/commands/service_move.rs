@@ -251,7 +251,7 @@ impl ServiceMove {
 fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     unit.takeovers().with_services().all(|takeover| {
         let settings = takeover.services().settings();
-        // Releases up to 84e3157 send no readiness announcement in this case.
+        // Version 0.1.0 sends no readiness announcement in this case.
         let vip_is_last =
             settings.below.is_empty() && settings.services().all(|service| service.on_fail != OnFail::Retry);
         takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot), vip_is_last))
