@@ -1,6 +1,7 @@
 //! Settings from `global_defs` and `SSL` that apply to all virtual servers.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NetlinkBuffers;
 use super::virtual_server::Protocol;
+use crate::text::Secret;
 use crate::units::IfName;
 
 /// Global settings for IPVS and health checks.
@@ -150,7 +152,7 @@ impl Default for FirewallMarks {
 }
 
 /// TLS client settings. All files are in PEM format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TlsClient {
     /// `ca`: path of the CA certificates that verify the server.
     pub ca: Option<String>,
@@ -162,9 +164,33 @@ pub struct TlsClient {
     pub password: Option<String>,
 }
 
+/// Shows only whether there is a passphrase.
+impl fmt::Debug for TlsClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { ca, certificate, key, password } = self;
+        f.debug_struct("TlsClient")
+            .field("ca", ca)
+            .field("certificate", certificate)
+            .field("key", key)
+            .field("password", &password.as_deref().map(Secret::new))
+            .finish()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn debug_output_of_tls_settings_has_no_passphrase() {
+        let settings = TlsClient {
+            key: Some("/etc/client.key".to_owned()),
+            password: Some("hunter2".to_owned()),
+            ..TlsClient::default()
+        };
+        let text = format!("{settings:?} {settings:#?}");
+        assert!(text.contains("/etc/client.key") && !text.contains("hunter2"), "{text}");
+    }
 
     #[test]
     fn a_group_keeps_its_mark_over_a_reload() {

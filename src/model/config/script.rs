@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::text::arguments_start;
 
 /// A configured command line and the account to run it as.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Command {
     /// The program and its arguments. Never empty. A program name without `/` is searched in `PATH`.
     pub argv: Vec<String>,
@@ -23,6 +23,16 @@ impl fmt::Display for Command {
             Some(start) => write!(f, "{}...", &program[..start]),
             None => f.write_str(program),
         }
+    }
+}
+
+/// Omits the arguments, as `Display` does.
+impl fmt::Debug for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Command")
+            .field("program", &self.to_string())
+            .field("account", &self.account)
+            .finish_non_exhaustive()
     }
 }
 
@@ -86,5 +96,20 @@ impl NotifyScripts {
         [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
             .into_iter()
             .filter_map(Option::as_deref)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_output_has_the_program_but_no_argument() {
+        for argv in [&["/bin/check", "--password", "hunter2"][..], &["/bin/check --password hunter2"]] {
+            let command =
+                Command { argv: argv.iter().map(|word| (*word).to_owned()).collect(), account: None };
+            let text = format!("{command:?} {command:#?}");
+            assert!(text.contains("/bin/check") && !text.contains("hunter2"), "{text}");
+        }
     }
 }
