@@ -72,9 +72,26 @@ impl Purpose {
                     | MissingServices(_)
                     | DifferentLease { .. }
             ),
-            Self::Following => !matches!(
+            // To follow a master, a node needs only to receive and accept its adverts.
+            Self::Following => matches!(
                 obstacle,
-                Incompatible(_) | RejectsAdverts(_) | NoAdverts(_) | AdvertsUnconfirmed(_)
+                NoReport
+                    | NoInstance(_)
+                    | Maintenance
+                    | AlreadyMaster
+                    | Starting
+                    | Fault(_)
+                    | RoleFault(_)
+                    | Abstains(_)
+                    | HealthUnknown(_)
+                    | Failing(_)
+                    | SharedFailures(_)
+                    | OtherRole(_)
+                    | MissingVips(_)
+                    | MissingMember { .. }
+                    | MissingServers(_)
+                    | MissingServices(_)
+                    | DifferentLease { .. }
             ),
             // A state that keeps this node from preempting harms no client, and role checks decide by their weights.
             Self::Preemption => matches!(
