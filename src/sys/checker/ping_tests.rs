@@ -1,9 +1,9 @@
 //! Tests of `PING_CHECK` against the loopback interface.
 
-use vrrpd_proto::balancer::{Outcome, ProbeKind};
+use vrrpd_proto::balancer::ProbeKind;
 
 use super::*;
-use crate::checker::test_support::{PASSED, run_probe_kind, target};
+use crate::checker::test_support::{PASSED, enter_private_network, run_probe_kind, target};
 
 #[test]
 fn only_the_echo_of_the_request_is_its_reply() {
@@ -34,13 +34,13 @@ fn only_the_echo_of_the_request_is_its_reply() {
     }
 }
 
-/// Tests that a ping to loopback passes, unless `ping_group_range` and a missing CAP_NET_RAW forbid the socket.
 #[tokio::test]
-async fn loopback_answers_if_pings_are_permitted() {
+async fn a_ping_of_the_loopback_address_passes() {
+    if !enter_private_network("a_ping_of_the_loopback_address_passes") {
+        return;
+    }
     for own in ["127.0.0.1:0", "[::1]:0"] {
         let outcome = run_probe_kind(&target(own.parse().unwrap()), ProbeKind::Ping).await;
-        let forbidden = Outcome::Unknown("cannot open a socket: operation not permitted".to_owned());
-        let may = nix::unistd::geteuid().is_root();
-        assert!(outcome == PASSED || (!may && outcome == forbidden), "{own}: {outcome:?}");
+        assert_eq!(outcome, PASSED, "{own}");
     }
 }

@@ -4,16 +4,19 @@ use std::net::SocketAddr;
 use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
+use rtnetlink::LinkUnspec;
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
+use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target};
 
 use super::{ProbeContext, run_probe};
+use crate::kernel::netlink::Requests;
 use crate::script::ScriptPermissions;
 
 /// The probe timeout for tests in which the server answers.
@@ -22,6 +25,32 @@ pub(super) const LONG: Duration = Duration::from_secs(20);
 pub(super) const SHORT: Duration = Duration::from_secs(1);
 
 pub(super) const PASSED: Outcome = Outcome::Passed { weight: None };
+
+/// Runs the test `name`, which needs raw sockets, in a process that is root of new user and network namespaces. Returns
+/// `true` in that process, and `false` in the original one once the test has passed.
+pub(super) fn enter_private_network(name: &str) -> bool {
+    const MARKER: &str = "VRRPD_TEST_PRIVATE_NETWORK";
+
+    if std::env::var_os(MARKER).is_some() {
+        let lo = LinkUnspec::new_with_name("lo").up().build();
+        Requests::new().unwrap().perform_one(RouteNetlinkMessage::SetLink(lo), 0).unwrap();
+        return true;
+    }
+
+    let mut unshare = Program::new("unshare");
+    if !nix::unistd::geteuid().is_root() {
+        unshare.arg("--map-root-user");
+    }
+    unshare.arg("--net").arg(std::env::current_exe().unwrap()).arg(name).env(MARKER, "1");
+    let output = unshare.output().expect("unshare is installed");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        output.status.success() && stdout.contains(" 1 passed;"),
+        "this test needs root or unprivileged user namespaces:\n{stdout}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    false
+}
 
 pub(super) fn failed(reason: &str) -> Outcome {
     Outcome::Failed(reason.into())

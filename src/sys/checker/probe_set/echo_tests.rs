@@ -5,16 +5,13 @@ use vrrpd_model::units::IfName;
 
 use super::*;
 use crate::checker::probe_set::test_support::run;
-use crate::checker::test_support::{LONG, target};
-
-const FORBIDDEN: &str = "cannot open a socket: operation not permitted";
-
-fn is_root() -> bool {
-    nix::unistd::geteuid().is_root()
-}
+use crate::checker::test_support::{LONG, enter_private_network, target};
 
 #[tokio::test]
 async fn any_address_may_answer_but_only_on_the_configured_interface() {
+    if !enter_private_network("any_address_may_answer_but_only_on_the_configured_interface") {
+        return;
+    }
     let host = |ip: &str, zone| ProbeHost::Address { ip: ip.parse().unwrap(), zone: IfName::new(zone) };
     for (hosts, interface, want) in [
         (vec![host("127.0.0.1", "")], "", "ok"),
@@ -23,12 +20,15 @@ async fn any_address_may_answer_but_only_on_the_configured_interface() {
         (vec![ProbeHost::Localhost], "missing0", "failed: cannot use interface missing0: no such device"),
     ] {
         let found = run(Probe::Ping(PingProbe { hosts, interface: IfName::new(interface) }), LONG).await;
-        assert!(found == want || (!is_root() && found.contains(FORBIDDEN)), "{found}");
+        assert_eq!(found, want);
     }
 }
 
 #[tokio::test]
 async fn socket_receives_no_reply_to_another_ping() {
+    if !enter_private_network("socket_receives_no_reply_to_another_ping") {
+        return;
+    }
     for address in ["127.0.0.1:0", "[::1]:0"] {
         let target = target(address.parse().unwrap());
         let (protocol, types) = Types::of(target.address);
@@ -39,7 +39,7 @@ async fn socket_receives_no_reply_to_another_ping() {
         foreign[2..4].fill(0);
         let checksum = pnet::util::checksum(&foreign, 1);
         foreign[2..4].copy_from_slice(&checksum.to_be_bytes());
-        let Ok(other) = socket(&target, Type::RAW, protocol) else { return assert!(!is_root()) };
+        let other = socket(&target, Type::RAW, protocol).unwrap();
         let own = open(&target, &request).unwrap();
         other.send(&foreign).await.unwrap();
         while !types.is_reply(&foreign, &receive(&other).await.unwrap()) {}
