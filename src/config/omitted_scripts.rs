@@ -53,7 +53,8 @@ impl OmittedScripts {
         omission.trackers.push(tracker);
     }
 
-    /// Resolves the trackers to instances. `usable` names the scripts that are in the model.
+    /// Returns each omitted script with the instances that should track it, directly or through their sync group.
+    /// `usable` names the scripts that are in the model.
     pub(crate) fn finish(
         self,
         usable: &FxHashSet<&str>,

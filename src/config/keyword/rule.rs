@@ -9,6 +9,11 @@ use super::route::{FOREIGN_PROTOCOL, RouteFamily, mixed, track_group, without_in
 use crate::draft::{Draft, InstanceDraft, Located};
 use crate::text::{Position, Word};
 
+/// The kernel's numbers of the rule actions, which keepalived accepts in place of their names.
+const FR_ACT_BLACKHOLE: i128 = 6;
+const FR_ACT_UNREACHABLE: i128 = 7;
+const FR_ACT_PROHIBIT: i128 = 8;
+
 /// A routing rule that is being parsed.
 struct RuleLine {
     /// The routing rule as parsed so far. Its family, priority and action are placeholders until the line is complete.
@@ -129,9 +134,9 @@ impl RuleLine {
             "unreachable" => RuleAction::Unreachable,
             "prohibit" => RuleAction::Prohibit,
             text => match c_number(text) {
-                Some(6) => RuleAction::Blackhole,
-                Some(7) => RuleAction::Unreachable,
-                Some(8) => RuleAction::Prohibit,
+                Some(FR_ACT_BLACKHOLE) => RuleAction::Blackhole,
+                Some(FR_ACT_UNREACHABLE) => RuleAction::Unreachable,
+                Some(FR_ACT_PROHIBIT) => RuleAction::Prohibit,
                 _ => return Err(line.unknown_option(word)),
             },
         };

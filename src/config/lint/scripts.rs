@@ -34,8 +34,11 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             add("check-timeout", "timeout", text);
         }
         let Some(&takeover) = failover_times.get(script.name.as_str()) else {
-            // A file without instances may be a fragment, and an ignored `track_script` entry has its own error.
-            if !model.instances.is_empty() && !omitted.contains(script.name.as_str()) {
+            // A file without instances may be included by a file whose instances track the script.
+            let may_be_fragment = model.instances.is_empty();
+            // An ignored `track_script` entry has already been reported as an error.
+            let has_ignored_entry = omitted.contains(script.name.as_str());
+            if !may_be_fragment && !has_ignored_entry {
                 let text = "no instance tracks this script, so it never runs and cannot cause a failover; add it \
                      to a `track_script` block";
                 add("untracked-check", "vrrp_script", text.to_owned());

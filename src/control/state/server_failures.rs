@@ -93,7 +93,8 @@ pub(super) fn server_failure(problem: &Problem) -> Option<Failure> {
         {
             Some(Failure::IpvsService(problem.object().name.clone()))
         }
-        // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
+        // IP forwarding is the only sysctl that the checker process requires. A failed sysctl of an instance concerns
+        // its VMAC, and not the virtual servers.
         Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => Some(Failure::Forwarding),
         _ => None,
     }

@@ -28,5 +28,37 @@ pub enum Action {
         subject: String,
         /// The email body: one line, or one line per server in a digest.
         body: String,
+        /// The change that the email reports; `None` for a digest.
+        change: Option<MailedChange>,
     },
+}
+
+/// The new state of a real or virtual server, as an email reports it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MailedChange {
+    /// The server as the subject names it.
+    server: String,
+    is_up: bool,
+}
+
+impl MailedChange {
+    pub(super) fn new(server: String, is_up: bool) -> Self {
+        Self { server, is_up }
+    }
+
+    pub(super) fn server(&self) -> &str {
+        &self.server
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.is_up
+    }
+
+    pub(super) fn subject(&self) -> String {
+        format!("{} - {}", self.server, if self.is_up { "UP" } else { "DOWN" })
+    }
+
+    pub(super) fn into_mail(self, body: String) -> Action {
+        Action::Mail { subject: self.subject(), body, change: Some(self) }
+    }
 }

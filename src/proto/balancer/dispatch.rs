@@ -273,7 +273,9 @@ impl Balancer {
         if out[before..].iter().any(|action| matches!(action, Action::Mail { .. })) {
             for action in out.split_off(before) {
                 match action {
-                    Action::Mail { subject, body } => self.mails.post(now, subject, body, out),
+                    Action::Mail { body, change: Some(change), .. } => {
+                        self.mails.post(now, change, body, out)
+                    }
                     other => out.push(other),
                 }
             }

@@ -2,12 +2,11 @@
 //! at its end.
 
 use std::collections::HashMap;
-use std::fmt::Write;
 use std::time::Duration;
 
 use vrrpd_model::units::{Backoff, Instant};
 
-use super::Action;
+use super::{Action, MailedChange};
 
 /// Number of email alerts per rate limit period that are sent individually; enough for the failure of a whole
 /// rack.
@@ -23,40 +22,50 @@ pub(super) struct MailLimiter {
     end: Instant,
     /// The length of the email rate limit period, which grows while alerts keep coming.
     periods: Backoff,
-    /// The subjects of the delayed email alerts, oldest first, without their `UP` or `DOWN` suffix.
-    order: Vec<String>,
-    delayed: HashMap<String, (String, String)>,
+    /// The latest delayed alert about each server, in the order of the servers' first alerts.
+    delayed: Vec<Alert>,
+    /// The position in `delayed` of each server's alert.
+    positions: HashMap<String, usize>,
+}
+
+#[derive(Debug)]
+struct Alert {
+    change: MailedChange,
+    body: String,
 }
 
 impl Default for MailLimiter {
     fn default() -> Self {
         let periods = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { sent: 0, end: Instant::ZERO, periods, order: Vec::new(), delayed: HashMap::new() }
+        Self { sent: 0, end: Instant::ZERO, periods, delayed: Vec::new(), positions: HashMap::new() }
     }
 }
 
 impl MailLimiter {
     /// Sends an email alert, or delays it for the digest. A delayed alert replaces any earlier delayed alert
     /// about the same server.
-    pub(super) fn post(&mut self, now: Instant, subject: String, body: String, out: &mut Vec<Action>) {
-        if now >= self.end && self.order.is_empty() {
+    pub(super) fn post(&mut self, now: Instant, change: MailedChange, body: String, out: &mut Vec<Action>) {
+        if now >= self.end && self.delayed.is_empty() {
             self.sent = 0;
             self.periods.reset();
             self.end = now + self.periods.next_pause();
         }
         if self.sent < MAX_IMMEDIATE {
             self.sent += 1;
-            return out.push(Action::Mail { subject, body });
+            return out.push(change.into_mail(body));
         }
-        let (prefix, suffix) = subject.rsplit_once(" - ").unwrap_or((&subject, ""));
-        if self.delayed.insert(prefix.to_owned(), (suffix.to_owned(), body)).is_none() {
-            self.order.push(prefix.to_owned());
+
+        if let Some(&position) = self.positions.get(change.server()) {
+            self.delayed[position] = Alert { change, body };
+        } else {
+            self.positions.insert(change.server().to_owned(), self.delayed.len());
+            self.delayed.push(Alert { change, body });
         }
     }
 
     /// Returns when the digest of delayed email alerts is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        (!self.order.is_empty()).then_some(self.end)
+        (!self.delayed.is_empty()).then_some(self.end)
     }
 
     /// Sends the digest of delayed email alerts if the rate limit period has ended.
@@ -69,28 +78,28 @@ impl MailLimiter {
 
     /// Sends the delayed email alerts now.
     pub(super) fn flush(&mut self, out: &mut Vec<Action>) {
-        let order = std::mem::take(&mut self.order);
-        let mut delayed = std::mem::take(&mut self.delayed);
-        if let [prefix] = &order[..] {
-            let (suffix, body) = delayed.remove(prefix).unwrap_or_default();
-            return out.push(Action::Mail { subject: format!("{prefix} - {suffix}"), body });
+        self.positions.clear();
+        let mut alerts = std::mem::take(&mut self.delayed);
+        if alerts.len() > 1 {
+            out.push(digest(&alerts));
+        } else if let Some(Alert { change, body }) = alerts.pop() {
+            out.push(change.into_mail(body));
         }
-        if order.is_empty() {
-            return;
-        }
-        let count = |state: &str| delayed.values().filter(|(suffix, _)| suffix == state).count();
-        let subject = format!("Real and virtual servers - {} UP, {} DOWN", count("UP"), count("DOWN"));
-        let mut body = String::new();
-        for prefix in order.iter().take(MAX_DIGEST_LINES) {
-            let suffix = delayed.get(prefix).map_or("", |(suffix, _)| suffix);
-            // Writing to a `String` cannot fail.
-            let _ = write!(body, "{prefix} - {suffix}\r\n");
-        }
-        if let more @ 1.. = order.len().saturating_sub(MAX_DIGEST_LINES) {
-            let _ = write!(body, "and {more} more\r\n");
-        }
-        out.push(Action::Mail { subject, body: body.trim_end().to_owned() });
     }
+}
+
+/// Returns one email that lists the servers of all `alerts`.
+fn digest(alerts: &[Alert]) -> Action {
+    let up = alerts.iter().filter(|alert| alert.change.is_up()).count();
+    let down = alerts.len() - up;
+    let subject = format!("Real and virtual servers - {up} UP, {down} DOWN");
+
+    let mut lines: Vec<String> =
+        alerts.iter().take(MAX_DIGEST_LINES).map(|alert| alert.change.subject()).collect();
+    if alerts.len() > MAX_DIGEST_LINES {
+        lines.push(format!("and {} more", alerts.len() - MAX_DIGEST_LINES));
+    }
+    Action::Mail { subject, body: lines.join("\r\n"), change: None }
 }
 
 #[cfg(test)]
@@ -101,12 +110,13 @@ mod tests {
         mails: &mut MailLimiter,
         now: Instant,
         servers: std::ops::Range<usize>,
-        suffix: &str,
+        state: &str,
     ) -> Vec<Action> {
         let mut out = Vec::new();
-        servers.for_each(|server| {
-            mails.post(now, format!("RS {server} - {suffix}"), "=> so <=".to_owned(), &mut out)
-        });
+        for server in servers {
+            let change = MailedChange::new(format!("RS {server}"), state == "UP");
+            mails.post(now, change, "=> so <=".to_owned(), &mut out);
+        }
         out
     }
 
@@ -114,7 +124,7 @@ mod tests {
         let mut out = Vec::new();
         mails.due(now, &mut out);
         let mail = |action| match action {
-            Action::Mail { subject, body } => (subject, body),
+            Action::Mail { subject, body, .. } => (subject, body),
             other => panic!("{other:?}"),
         };
         out.into_iter().map(mail).collect()

@@ -31,7 +31,7 @@ mod start;
 mod successors;
 mod table;
 
-pub use action::Action;
+pub use action::{Action, MailedChange};
 pub use check::status::{CheckSnapshot, CheckStatus, LastResult};
 pub use check_plan::Timing;
 pub use destinations::ServiceDestination;

@@ -179,8 +179,8 @@ impl LeaseStatus {
         *self = if is_valid { Self::Valid { is_doubted, is_without_etcd } } else { Self::Lacking };
     }
 
-    /// Sets whether the etcd lease must be verified. It must after an advert from another master, since only
-    /// one of the two masters can have a valid lease.
+    /// Sets whether the etcd lease must be verified. A master verifies its lease when it receives an advert from
+    /// another master, because only one of the two can have a valid lease.
     pub fn set_doubted(&mut self, doubted: bool) {
         if let Self::Valid { is_doubted, .. } = self {
             *is_doubted = doubted;

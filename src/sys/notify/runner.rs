@@ -189,7 +189,9 @@ impl NotifyRunner {
         }
     }
 
-    /// Makes a repetition run the scripts for `notice`, which describes the state that was notified last.
+    /// Records `notice` as the state that was notified last, without running its scripts. If a script of an earlier
+    /// state is still running, the scripts for `notice` run when that script has finished, because it may have undone
+    /// their work.
     pub fn set_repeatable(
         &mut self,
         instance: InstanceId,

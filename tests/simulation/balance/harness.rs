@@ -230,7 +230,7 @@ impl Harness {
                 return None;
             }
             Action::FifoLine(line) => line.strip_suffix('\n').unwrap().to_owned(),
-            Action::Mail { subject, body } => format!("mail {subject} {body}"),
+            Action::Mail { subject, body, .. } => format!("mail {subject} {body}"),
         };
         self.actions.push(description);
         None

@@ -12,11 +12,17 @@ use super::columns::{groups, has_linkbeat, numbered, vrrp};
 use crate::snmp::objects::{RowBuilder, Table};
 use crate::snmp::variable::Variable;
 
+/// The number of `vrrpInstanceTable` in the MIB's `vrrp` group.
+const INSTANCE_TABLE: u32 = 3;
+
 pub(super) fn table(model: &Model) -> Table {
-    let mut table = vrrp(3);
+    let mut table = vrrp(INSTANCE_TABLE);
     let groups = groups(model);
     for (index, instance) in numbered(&model.instances) {
-        add_instance(table.row(&[index]), index - 1, instance, groups.get(&*instance.name).copied(), model);
+        // Rows are numbered from 1, and the positions of the instances in the configuration from 0.
+        let position = index - 1;
+        let group = groups.get(&*instance.name).copied();
+        add_instance(table.row(&[index]), position, instance, group, model);
     }
     table
 }

@@ -584,7 +584,7 @@ impl Worker {
                 }
                 Action::FifoLine(line) => self.notifier.queue_line(line),
                 Action::Record(update) => self.notifier.record(update),
-                Action::Mail { subject, body } => {
+                Action::Mail { subject, body, .. } => {
                     self.sender.report(&FromChecker::Mail(Alert { subject, body }))
                 }
             }

@@ -149,7 +149,7 @@ fn count_of_retries(count: u32) -> String {
 /// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
 /// reason.
 fn log_reason(names: Names<'_>, probe: &ServerProbe, why: &CheckFailure) {
-    // The other types include the reason in their message for a failed check.
+    // `DNS_CHECK`, `SMTP_CHECK` and `MISC_CHECK` already log the reason in keepalived's own line.
     if has_attempt_message(probe) {
         let Names { real, server } = names;
         info!("Health check of real server {real} for VS {server} failed: {}", why.reason().reveal());

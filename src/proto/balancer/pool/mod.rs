@@ -9,6 +9,7 @@ use vrrpd_model::config::Command;
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
+use super::action::MailedChange;
 use super::check::messages::{self, Names};
 use super::check::{Check, CheckResult, InitialState};
 use super::history::{Cause, History, LastState, ServerState, ServerTransition};
@@ -538,10 +539,8 @@ impl Pool {
     fn mail(&self, index: usize, body: String, out: &mut Vec<Action>) {
         let real = &self.reals[index];
         if real.plan.smtp_alert {
-            let phrase = if real.is_alive { "UP" } else { "DOWN" };
-            let subject =
-                format!("Realserver {} of virtual server {} - {phrase}", real.name(), self.plan.name);
-            out.push(Action::Mail { subject, body });
+            let server = format!("Realserver {} of virtual server {}", real.name(), self.plan.name);
+            out.push(MailedChange::new(server, real.is_alive).into_mail(body));
         }
     }
 
@@ -703,8 +702,7 @@ impl Pool {
 
     /// Reports a quorum change to the notify script and the FIFOs, and by email.
     pub(super) fn notify_quorum(&self, change: QuorumChange, out: &mut Vec<Action>) {
-        let (script, phrase) =
-            if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
+        let script = if self.has_quorum { &self.plan.quorum_up } else { &self.plan.quorum_down };
         let name = &self.plan.name;
         record_and_run(
             NotifySubject { pool: self.id, real: None },
@@ -715,8 +713,8 @@ impl Pool {
         );
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.smtp_alert {
-            let subject = format!("Virtualserver {name} - {phrase}");
-            out.push(Action::Mail { subject, body: format!("=> {} <=", self.describe_quorum(change)) });
+            let body = format!("=> {} <=", self.describe_quorum(change));
+            out.push(MailedChange::new(format!("Virtualserver {name}"), self.has_quorum).into_mail(body));
         }
     }
 
