@@ -6,68 +6,36 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-#[cfg(test)]
-mod authentication_tests;
-#[cfg(test)]
-mod block_tests;
 mod consequence;
 mod context;
 mod diagnostic;
 mod digest;
 mod draft;
-#[cfg(test)]
-mod encoding_tests;
 mod excerpt;
-#[cfg(test)]
-mod fence_tests;
-#[cfg(test)]
-mod firewall_tests;
-#[cfg(test)]
-mod format_tests;
-#[cfg(test)]
-mod hostile_tests;
 mod impact;
 mod incremental;
-#[cfg(test)]
-mod incremental_tests;
 mod invalid_probe;
 #[doc(hidden)]
 pub mod invariants;
 mod keyword;
-#[cfg(test)]
-mod limit_tests;
 pub mod lint;
-#[cfg(test)]
-mod model_tests;
 mod obsolete;
 mod omitted_scripts;
 mod outline;
 mod problem;
 mod problem_code;
 mod problem_kind;
-#[cfg(test)]
-mod process_tests;
 mod read;
 mod reading;
-#[cfg(test)]
-mod reference_tests;
-#[cfg(test)]
-mod repeated_tests;
 mod request;
-#[cfg(test)]
-mod routing_tests;
 mod secrets;
 mod setting;
 mod source;
-#[cfg(test)]
-mod takeover_tests;
 #[cfg(test)]
 mod tests;
 mod text;
 mod tree;
 mod validate;
-#[cfg(test)]
-mod vanished_tests;
 mod variable_hint;
 
 pub use self::consequence::{Class, Consequence};

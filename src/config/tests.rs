@@ -1,5 +1,22 @@
 //! Tests of the messages and exit statuses for whole files, and helpers for the other test modules.
 
+mod authentication;
+mod block;
+mod encoding;
+mod fence;
+mod firewall;
+mod format;
+mod hostile;
+mod incremental;
+mod limit;
+mod model;
+mod process;
+mod reference;
+mod repeated;
+mod routing;
+mod takeover;
+mod vanished;
+
 use std::path::Path;
 use std::time::Duration;
 

@@ -13,8 +13,6 @@ mod metrics;
 pub mod nodes;
 mod privacy;
 mod server;
-#[cfg(test)]
-mod service_tests;
 mod snmp;
 mod state;
 #[cfg(test)]
@@ -37,3 +35,6 @@ pub use state::{
     NodeCondition, PollRound, RaisedAlert, ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
     state_number,
 };
+
+#[cfg(test)]
+mod tests;

@@ -237,5 +237,4 @@ fn forwarding(method: Forwarding) -> String {
 }
 
 #[cfg(test)]
-#[path = "virtual_server_tests.rs"]
 mod tests;

@@ -109,6 +109,17 @@ fn unsafe_code_is_confined_and_every_block_is_justified() {
 }
 
 #[test]
+fn unit_tests_are_in_a_module_named_tests_at_its_default_path() {
+    let mut violations = Vec::new();
+    for source in sources().iter().filter(|source| source.path.starts_with("src/")) {
+        if source.path.ends_with("_tests.rs") || source.text.contains("#[path") {
+            violations.push(source.path.clone());
+        }
+    }
+    assert_none(&violations);
+}
+
+#[test]
 fn every_test_that_the_documentation_names_exists() {
     let code: String = sources().into_iter().map(|source| source.text).collect();
     // Shorter names may be configuration keywords.

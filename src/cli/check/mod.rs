@@ -1,15 +1,9 @@
 //! `-t` and `--check-config`: read the configuration, print every problem, and return an exit status.
 
 mod checker;
-#[cfg(test)]
-mod cluster_tests;
 mod config_test;
 mod lints;
-#[cfg(test)]
-mod output_tests;
 mod report;
-#[cfg(test)]
-mod rule_tests;
 mod template;
 #[cfg(test)]
 mod tests;

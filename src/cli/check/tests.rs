@@ -1,5 +1,9 @@
 //! Tests which lints `--check-config` reports, where they point, and when they fail it.
 
+mod cluster;
+mod output;
+mod rule;
+
 use std::ffi::OsString;
 use std::fs;
 

@@ -7,8 +7,6 @@ mod migration;
 mod progress;
 mod running;
 #[cfg(test)]
-mod scenario_tests;
-#[cfg(test)]
 mod tests;
 mod text;
 

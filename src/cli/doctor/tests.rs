@@ -1,5 +1,7 @@
 //! Tests of the arguments, output and exit status of `vrrpd doctor`.
 
+mod scenario;
+
 use std::ffi::OsString;
 
 use vrrpd_model::units::{Family, IfName, Vrid};

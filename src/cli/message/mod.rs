@@ -1,8 +1,6 @@
 //! Renders configuration problems in the formats of `--message-format`.
 
 mod ci;
-#[cfg(test)]
-mod common_errors_tests;
 mod diagnostic;
 mod human;
 mod json;
@@ -78,3 +76,6 @@ fn log_line(problem: &Problem) -> String {
     let keepalived = problem.keepalived.as_ref().map(|text| format!("{text} - ")).unwrap_or_default();
     format!("({}{line}) {severity}{keepalived}{}\n", visible_path(&problem.file), ci::text(problem))
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,8 +5,6 @@ mod bfd;
 mod catalog;
 mod client_probes;
 mod cluster;
-#[cfg(test)]
-mod cluster_tests;
 mod drains;
 mod finding;
 mod instances;

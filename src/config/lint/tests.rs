@@ -1,5 +1,7 @@
 //! Tests each lint with a configuration that triggers it and one that does not.
 
+mod cluster;
+
 use std::collections::BTreeSet;
 use std::fs;
 

@@ -224,7 +224,7 @@ fn stable_reply(pair: &Pair, host: usize) -> String {
     serde_json::to_string_pretty(&node).unwrap()
 }
 
-/// These snapshots are the input of `src/cli/doctor/scenario_tests.rs`, which cannot use this crate's fixtures.
+/// These snapshots are the input of `src/cli/doctor/tests/scenario.rs`, which cannot use this crate's fixtures.
 #[test]
 fn status_replies() {
     for (name, pair, host) in [

@@ -63,5 +63,4 @@ pub(crate) fn render_down(names: &[MetricNames], health: Option<&Health>) -> Str
 }
 
 #[cfg(test)]
-#[path = "tests.rs"]
 mod tests;

@@ -205,5 +205,4 @@ impl Objects {
 }
 
 #[cfg(test)]
-#[path = "objects_tests.rs"]
 mod tests;

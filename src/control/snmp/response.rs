@@ -83,5 +83,4 @@ fn repeat(
 }
 
 #[cfg(test)]
-#[path = "response_tests.rs"]
 mod tests;

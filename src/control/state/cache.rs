@@ -475,5 +475,4 @@ pub(crate) fn family_name(family: Family) -> &'static str {
 }
 
 #[cfg(test)]
-#[path = "cache_tests.rs"]
 mod tests;

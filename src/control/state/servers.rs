@@ -250,5 +250,4 @@ fn forwarding_name(forwarding: Forwarding) -> String {
 }
 
 #[cfg(test)]
-#[path = "servers_tests.rs"]
 mod tests;

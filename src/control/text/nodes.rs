@@ -197,5 +197,4 @@ pub(crate) fn last_seen(node: &ClusterNode, now: DateTime<Utc>) -> String {
 }
 
 #[cfg(test)]
-#[path = "nodes_tests.rs"]
 mod tests;

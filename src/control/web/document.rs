@@ -103,5 +103,4 @@ fn begin(out: &mut Html, node: &str, verdict: Verdict) {
 }
 
 #[cfg(test)]
-#[path = "tests.rs"]
 mod tests;

@@ -457,5 +457,4 @@ impl StateWriter {
     }
 }
 #[cfg(test)]
-#[path = "state_file_tests.rs"]
 mod tests;

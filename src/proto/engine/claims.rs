@@ -110,5 +110,4 @@ fn vmac_parent(vip: &Announcement, interfaces: &Interfaces) -> Option<IfIndex> {
 }
 
 #[cfg(test)]
-#[path = "claims_tests.rs"]
 mod tests;

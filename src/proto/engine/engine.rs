@@ -1025,11 +1025,4 @@ impl Engine {
 }
 
 #[cfg(test)]
-#[path = "clock_tests.rs"]
-mod clock_tests;
-#[cfg(test)]
-#[path = "reload_tests.rs"]
-mod reload_tests;
-#[cfg(test)]
-#[path = "engine_tests.rs"]
 pub(super) mod tests;

@@ -176,5 +176,4 @@ fn is_expected_link(own: &OwnInterface, link: &Link, parent: &Link) -> bool {
 }
 
 #[cfg(test)]
-#[path = "own_interfaces_tests.rs"]
 mod tests;

@@ -223,5 +223,4 @@ fn announcement((_, interface, address): Address, waiting: Waiting) -> Announcem
 }
 
 #[cfg(test)]
-#[path = "pacing_tests.rs"]
 mod tests;

@@ -118,5 +118,4 @@ fn push(action: fn(HeldResources) -> Action, resources: HeldResources, out: &mut
 }
 
 #[cfg(test)]
-#[path = "statics_tests.rs"]
 mod tests;

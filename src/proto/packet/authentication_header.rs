@@ -147,5 +147,4 @@ pub type HeaderSeal = AhSigner;
 pub type SealedPacket<'a> = AhPacket<'a>;
 
 #[cfg(test)]
-#[path = "authentication_header_tests.rs"]
 mod tests;

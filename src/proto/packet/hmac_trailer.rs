@@ -208,5 +208,4 @@ impl TrailerRequirements<'_> {
 pub type TrailerProof<'a> = TrailerRequirements<'a>;
 
 #[cfg(test)]
-#[path = "hmac_trailer_tests.rs"]
 mod tests;

@@ -477,5 +477,4 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
 }
 
 #[cfg(test)]
-#[path = "vrrp_tests.rs"]
 mod tests;

@@ -311,5 +311,4 @@ impl Trailer {
 }
 
 #[cfg(test)]
-#[path = "authenticator_tests.rs"]
 mod tests;

@@ -634,13 +634,6 @@ impl Effects for Parts<'_> {
 }
 
 #[cfg(test)]
-#[path = "advert_cache_tests.rs"]
-mod advert_cache_tests;
-#[cfg(test)]
-#[path = "split_brain_tests.rs"]
-mod split_brain_tests;
-#[cfg(test)]
-#[path = "instance_tests.rs"]
 mod tests;
 
 #[cfg(test)]

@@ -94,5 +94,4 @@ fn number_of(kind: DnsType) -> u16 {
 }
 
 #[cfg(test)]
-#[path = "dns_tests.rs"]
 mod tests;

@@ -127,5 +127,4 @@ fn evaluate(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, ProbeError
 }
 
 #[cfg(test)]
-#[path = "misc_tests.rs"]
 mod tests;

@@ -76,5 +76,4 @@ impl Types {
 }
 
 #[cfg(test)]
-#[path = "ping_tests.rs"]
 mod tests;

@@ -122,5 +122,4 @@ impl Dialogue for Smtp<'_> {
 }
 
 #[cfg(test)]
-#[path = "smtp_tests.rs"]
 mod tests;

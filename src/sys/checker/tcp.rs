@@ -23,5 +23,4 @@ pub(super) async fn check(target: &Target) -> Result<(), ProbeError> {
 }
 
 #[cfg(test)]
-#[path = "tcp_tests.rs"]
 mod tests;

@@ -59,5 +59,4 @@ impl Expected<'_> {
 }
 
 #[cfg(test)]
-#[path = "udp_tests.rs"]
 mod tests;

@@ -439,5 +439,4 @@ fn content(file: File) -> io::Result<Vec<u8>> {
 }
 
 #[cfg(test)]
-#[path = "file_watch_tests.rs"]
 mod tests;

@@ -398,5 +398,4 @@ fn severity(level: Level) -> u8 {
 }
 
 #[cfg(test)]
-#[path = "logger_tests.rs"]
 mod tests;

@@ -230,5 +230,4 @@ impl<H> Queue<H> {
 }
 
 #[cfg(test)]
-#[path = "queue_tests.rs"]
 mod tests;

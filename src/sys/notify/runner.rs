@@ -459,5 +459,4 @@ fn alerts_of(instance: InstanceId) -> InstanceId {
 }
 
 #[cfg(test)]
-#[path = "runner_tests.rs"]
 mod tests;

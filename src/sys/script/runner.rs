@@ -217,5 +217,4 @@ fn readable(path: &str) -> io::Result<Ended> {
 }
 
 #[cfg(test)]
-#[path = "runner_tests.rs"]
 mod tests;

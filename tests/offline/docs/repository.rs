@@ -23,6 +23,6 @@ pub(crate) fn find(pattern: &str) -> Vec<PathBuf> {
 /// Returns the Rust files in the directories that match `pattern`, except those that hold only tests.
 pub(crate) fn product_sources(pattern: &str) -> Vec<PathBuf> {
     let mut paths = find(&format!("{pattern}/*.rs"));
-    paths.retain(|path| !path.to_string_lossy().ends_with("tests.rs"));
+    paths.retain(|path| !path.with_extension("").iter().any(|component| component == "tests"));
     paths
 }

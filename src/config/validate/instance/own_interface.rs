@@ -192,5 +192,4 @@ fn mac_address(given: Option<Vec<u8>>, family: Family, vrid: Vrid) -> MacAddr {
 }
 
 #[cfg(test)]
-#[path = "own_interface_tests.rs"]
 mod tests;

@@ -181,5 +181,4 @@ fn find_real_server<'a>(
 }
 
 #[cfg(test)]
-#[path = "server_overrides_tests.rs"]
 mod tests;

@@ -375,5 +375,4 @@ fn save(
 }
 
 #[cfg(test)]
-#[path = "store_tests.rs"]
 mod tests;

@@ -326,5 +326,4 @@ impl Handover {
 }
 
 #[cfg(test)]
-#[path = "handover_tests.rs"]
 mod tests;

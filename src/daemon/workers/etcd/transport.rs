@@ -378,5 +378,4 @@ fn remaining(deadline: Instant) -> io::Result<Duration> {
 }
 
 #[cfg(test)]
-#[path = "transport_tests.rs"]
 pub(super) mod tests;

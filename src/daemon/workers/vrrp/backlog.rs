@@ -358,5 +358,4 @@ impl Backlog {
 }
 
 #[cfg(test)]
-#[path = "backlog_tests.rs"]
 mod tests;

@@ -539,5 +539,4 @@ impl Fencing {
 }
 
 #[cfg(test)]
-#[path = "fencing_tests.rs"]
 mod tests;

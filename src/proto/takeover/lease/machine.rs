@@ -694,5 +694,4 @@ impl Lease {
 }
 
 #[cfg(test)]
-#[path = "machine_tests.rs"]
 mod tests;

@@ -659,5 +659,4 @@ enum Step {
 }
 
 #[cfg(test)]
-#[path = "sequence_tests.rs"]
 mod tests;

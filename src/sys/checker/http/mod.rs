@@ -214,5 +214,4 @@ fn request(probe: &UrlProbe, target: &Target) -> Vec<u8> {
 }
 
 #[cfg(test)]
-#[path = "tests.rs"]
 mod tests;

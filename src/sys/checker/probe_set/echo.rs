@@ -75,5 +75,4 @@ fn filter(target: &Target, request: &[u8]) -> [SockFilter; 5] {
 }
 
 #[cfg(test)]
-#[path = "echo_tests.rs"]
 mod tests;

@@ -104,5 +104,4 @@ fn without_port(host: &str) -> &str {
 }
 
 #[cfg(test)]
-#[path = "request_tests.rs"]
 mod tests;

@@ -108,5 +108,4 @@ impl Dialogue for Response<'_> {
 }
 
 #[cfg(test)]
-#[path = "response_tests.rs"]
 mod tests;

@@ -7,8 +7,6 @@ mod error;
 mod generic;
 mod sync_daemon;
 mod tunnel_support;
-#[cfg(test)]
-mod wire_tests;
 
 use std::io;
 use std::process::{Command, Stdio};
@@ -256,3 +254,6 @@ fn outcome(
 /// The path of `modprobe` on all distributions, and the kernel's own default.
 const MODPROBE: &str = "/sbin/modprobe";
 const MODULE: &str = "ip_vs";
+
+#[cfg(test)]
+mod tests;

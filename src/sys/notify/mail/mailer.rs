@@ -129,5 +129,4 @@ async fn deliver(waiting: Waiting, stops: &mut watch::Receiver<bool>) -> bool {
 }
 
 #[cfg(test)]
-#[path = "mailer_tests.rs"]
 mod tests;

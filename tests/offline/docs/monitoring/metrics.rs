@@ -92,7 +92,7 @@ fn exporter_entry(name: &str, Recorded { kind, help, labels }: &Recorded) -> Str
 
 fn recorded() -> BTreeMap<String, Recorded> {
     let mut metrics = BTreeMap::<String, Recorded>::new();
-    for line in repository::read(format!("{DIRECTORY}/expected.txt")).lines() {
+    for line in repository::read(format!("{DIRECTORY}/render/expected.txt")).lines() {
         if let Some((name, help)) = line.strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) {
             metrics.entry(name.to_owned()).or_default().help = help.to_owned();
         } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '))
