@@ -1,4 +1,4 @@
-# Everyday commands; `just` lists them, and docs/CONTRIBUTING.md explains them. The workflows in .github run these
+# Everyday commands; `just` lists them, and docs/dev/CONTRIBUTING.md explains them. The workflows in .github run these
 # recipes, so that each of their checks can be repeated locally.
 
 set shell := ["bash", "-euo", "pipefail", "-c"]

@@ -1,5 +1,5 @@
 # For https://pre-commit.com, with a vrrpd that is installed.
-# See "pre-commit hooks" in docs/reference/checking.md.
+# See "Running the check before each commit" in docs/guides/ci.md.
 - id: vrrpd-check-config
   name: check configurations of vrrpd and keepalived
   entry: vrrpd --check-config

@@ -1,6 +1,6 @@
 //! vrrpd: a VRRP failover daemon that reads keepalived.conf.
 //!
-//! This crate holds the command line and the daemon's processes; `docs/architecture.md` describes the library crates below it.
+//! This crate holds the command line and the daemon's processes; `docs/dev/architecture.md` describes the library crates below it.
 //!
 //! The stable API is [`main`], [`units`], [`packet`], [`config`], [`script::SCRIPT_ROLE`] and [`daemon::has_role`]. Everything
 //! else is public only for the tests and may change.

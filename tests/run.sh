@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs vrrpd's tests; see docs/CONTRIBUTING.md. On Debian and its derivatives it first installs the missing packages.
+# Runs vrrpd's tests; see docs/dev/CONTRIBUTING.md. On Debian and its derivatives it first installs the missing packages.
 # It never starts, stops or restarts a service of the host.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -8,6 +8,7 @@ use crate::{Link, Page, html};
 
 /// Copies the README, the examples and every file that a link leads to from the repository at `source` into
 /// `destination`, and renders each page as HTML beside its Markdown. The layout is kept, so that the links still resolve.
+/// The pages for developers are omitted.
 pub fn install(source: &Path, destination: &Path) -> io::Result<()> {
     let mut pending = vec![PathBuf::from("README.md"), PathBuf::from("examples")];
     let mut installed = BTreeSet::new();
@@ -32,11 +33,13 @@ fn install_one(source: &Path, destination: &Path, path: &Path) -> io::Result<Vec
         return Ok(paths);
     }
     fs::create_dir_all(to.parent().unwrap_or(destination))?;
-    fs::copy(&from, &to)?;
     if !has_extension(path, "md") {
+        fs::copy(&from, &to)?;
         return Ok(Vec::new());
     }
-    let page = Page::new(path, fs::read_to_string(from)?);
+
+    let page = Page::new(path, fs::read_to_string(from)?).packaged();
+    fs::write(&to, page.text())?;
     fs::write(to.with_extension("html"), html::render(&page))?;
     let local = |link| match link {
         Link::Local { path, .. } => Some(path),

@@ -3,6 +3,7 @@
 pub mod html;
 mod install;
 pub mod man;
+mod man_name;
 mod page;
 
 pub use install::install;

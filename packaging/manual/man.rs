@@ -1,52 +1,21 @@
-//! Renders a reference page as a manual page.
-
-use std::fmt;
-use std::path::Path;
+//! Renders a page as a manual page.
 
 use pulldown_cmark::{Event, HeadingLevel, Tag, TagEnd};
 use roff::{Inline, Roff, bold, italic, roman};
 
+pub use crate::man_name::{Name, sources};
 use crate::{Link, Page, plain_text};
 
 /// The directory in which the packages install the documentation.
 const INSTALLED: &str = "/usr/share/doc/vrrpd";
 
-/// The name and section of a manual page.
-pub struct Name {
-    title: String,
-    section: u8,
-}
-
-impl Name {
-    /// Returns the manual page of the Markdown file at `path`. Only reference pages have one.
-    pub fn of(path: &Path) -> Option<Self> {
-        let (title, section) =
-            match path.strip_prefix("docs/reference").ok()?.to_str()?.strip_suffix(".md")? {
-                "commands" => ("vrrpd".to_owned(), 8),
-                "keywords" => ("vrrpd.conf".to_owned(), 5),
-                topic => (format!("vrrpd-{topic}"), 7),
-            };
-        Some(Self { title, section })
-    }
-
-    pub fn file_name(&self) -> String {
-        format!("{}.{}", self.title, self.section)
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}({})", self.title, self.section)
-    }
-}
-
 /// Renders `page` in roff, with a reference to each of the pages in `see_also`.
 pub fn render(page: &Page, name: &Name, see_also: &[Name]) -> String {
     let mut writer = Writer { page, roff: Roff::new(), line: Vec::new(), lists: Vec::new(), is_bold: false };
-    writer.roff.control("TH", [name.title.as_str(), &name.section.to_string(), "\"\"", "vrrpd"]);
+    writer.roff.control("TH", [name.title(), &name.section().to_string(), "\"\"", "vrrpd"]);
     // Keywords and paths must not be hyphenated, and justified text would then have wide gaps.
     writer.roff.control("nr", ["HY", "0"]).control("nh", []).control("ad", ["l"]);
-    writer.roff.control("SH", ["NAME"]).text([roman(format!("{} - {}", name.title, page.title()))]);
+    writer.roff.control("SH", ["NAME"]).text([roman(format!("{} - {}", name.title(), page.title()))]);
     writer.write(&mut page.events());
     let others: Vec<String> = see_also.iter().map(Name::to_string).collect();
     writer.roff.control("SH", ["SEE ALSO"]).text([roman(others.join(", "))]).control("PP", []);
@@ -168,7 +137,13 @@ impl Writer<'_> {
     /// Writes the text of a link, followed by the manual page, file or URL that it leads to.
     fn link(&mut self, destination: &str, text: &str) {
         let target = match self.page.resolve(destination) {
-            Link::Local { path, .. } if path == self.page.path() => return self.line.push(roman(text)),
+            // An excerpt lacks the other headings of its file.
+            Link::Local { path, anchor }
+                if path == self.page.path()
+                    && anchor.as_ref().is_none_or(|anchor| self.page.anchors().contains(anchor)) =>
+            {
+                return self.line.push(roman(text));
+            }
             Link::Local { path, .. } => match Name::of(&path) {
                 Some(name) => bold(name.to_string()),
                 None => italic(format!("{INSTALLED}/{}", path.display())),

@@ -3,7 +3,10 @@
 use std::collections::HashMap;
 use std::path::{Component, Path, PathBuf};
 
-use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
+
+/// The directory of the pages that the packages omit.
+const DEVELOPER_PAGES: &str = "docs/dev";
 
 /// A page of the documentation.
 pub struct Page {
@@ -36,6 +39,51 @@ impl Page {
 
     pub fn events(&self) -> Parser<'_> {
         Parser::new_ext(&self.text, Options::ENABLE_TABLES)
+    }
+
+    pub fn is_for_developers(&self) -> bool {
+        self.path.starts_with(DEVELOPER_PAGES)
+    }
+
+    /// Returns the page as the packages ship it. A link to a page for developers becomes text that names the file.
+    pub fn packaged(&self) -> Self {
+        let mut text = String::new();
+        let mut copied = 0;
+        for (event, range) in self.events().into_offset_iter() {
+            if let Event::Start(Tag::Link { dest_url, .. }) = event
+                && let Link::Local { path, .. } = self.resolve(&dest_url)
+                && path.starts_with(DEVELOPER_PAGES)
+                && let Some((label, _)) = self.text[range.start + 1..range.end].rsplit_once("](")
+            {
+                text += &self.text[copied..range.start];
+                text += &format!("{label} (`{}` in the source)", path.display());
+                copied = range.end;
+            }
+        }
+        text += &self.text[copied..];
+        Self::new(&self.path, text)
+    }
+
+    /// Returns the section with this second-level heading as a page, in which each heading is one level higher.
+    pub fn section(&self, heading: &str) -> Option<Self> {
+        let start = self.text.find(&format!("\n## {heading}\n"))? + 1;
+        let rest = Self::new(&self.path, &self.text[start..]);
+
+        let mut text = String::new();
+        let mut copied = 0;
+        let mut end = rest.text.len();
+        for (event, range) in rest.events().into_offset_iter() {
+            let Event::Start(Tag::Heading { level, .. }) = event else { continue };
+            if level <= HeadingLevel::H2 && range.start > 0 {
+                end = range.start;
+                break;
+            }
+            text += &rest.text[copied..range.start];
+            // Skips one `#`.
+            copied = range.start + 1;
+        }
+        text += &rest.text[copied..end];
+        Some(Self::new(&self.path, text))
     }
 
     /// Returns the text of the first heading.

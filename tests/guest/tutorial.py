@@ -1,13 +1,17 @@
 #!/usr/bin/python3 -B
 """Runs the commands of docs/tutorial.md as written, on two guests with the real systemd and Debian's HAProxy.
 
-    tests/guest/tutorial.py PATH_TO_VRRPD
+    [PACKAGE=PATH_TO_DEB] tests/guest/tutorial.py PATH_TO_VRRPD
 
 An `sh` block runs on the node that the text before it names in bold. A `text` block is the output of the block before
 it. Needs root and the packages user-mode-linux, kmod, busybox-static, systemd, haproxy, curl, binutils, sudo,
 openssh-client, openssh-sftp-server and dropbear-bin.
+
+The guests install PACKAGE. Without it, they install a small package that has only the binary, its unit and its user,
+because building the real one needs a compiler.
 """
 
+import os
 import re
 import shutil
 import socket
@@ -19,9 +23,9 @@ from machine import REPOSITORY, SHELL_PORT, TIMEOUT, VIP, Failure, Guest, expect
 
 # The only commands that do not run as written, because they need the internet or a compiler.
 REPLACEMENTS = {
-    "sudo apt update && sudo apt install -y build-essential libssl-dev pkg-config curl": "true",
+    "sudo apt update && sudo apt install -y build-essential libssl-dev libpcre2-dev pkg-config debhelper curl git": "true",
     "curl -sSf https://sh.rustup.rs | sh -s -- -y && . ~/.cargo/env": "true",
-    "cargo build --release --locked": "mkdir -p target/release && ln -s /dev/test/vrrpd target/release/",
+    "packaging/debian/build.sh": "mkdir -p target/packages && ln -s /dev/test/vrrpd_test.deb target/packages/",
     # The guests have the host's copy of the package. This is the rest of its installation.
     "sudo apt update && sudo apt install -y haproxy curl":
         "sudo sh -ec 'systemd-tmpfiles --create haproxy.conf; systemctl start haproxy'",
@@ -95,6 +99,18 @@ class Shell:
         return output.removesuffix(END_OF_STEP)
 
 
+def build_small_package(work, vrrpd, package):
+    root = work / "package"
+    host(f"""set -e
+        install -D -m 755 {vrrpd} {root}/usr/sbin/vrrpd
+        install -D -m 644 -t {root}/lib/systemd/system {REPOSITORY}/packaging/systemd/vrrpd.service
+        install -D -m 644 {REPOSITORY}/packaging/systemd/vrrpd.sysusers {root}/usr/lib/sysusers.d/vrrpd.conf
+        install -D -m 755 {REPOSITORY}/packaging/create-user {root}/DEBIAN/postinst""")
+    (root / "DEBIAN/control").write_text(
+        "Package: vrrpd\nVersion: 0\nArchitecture: all\nMaintainer: none\nDescription: test\n")
+    host(f"dpkg-deb -Znone --build {root} {package} > /dev/null")
+
+
 def create_guests(work, vrrpd):
     """Returns lb1 and lb2 with the tutorial's prerequisites, and without vrrpd."""
     guests = [Guest(work, number, None, name=f"lb{number}") for number in (1, 2)]
@@ -114,9 +130,11 @@ def create_guests(work, vrrpd):
     host(f"ssh-keygen -q -t ed25519 -N '' -f {ssh}/id_ed25519 && cp {ssh}/id_ed25519.pub {ssh}/authorized_keys")
     host(f"dropbearkey -t ed25519 -f {second}/host-key > /dev/null 2>&1")
     shutil.copytree(first / "home", second / "home")
-    # The guest's user may be unable to read the checkout, so lb1 gets a copy of the part that the tutorial uses.
-    shutil.copytree(REPOSITORY / "packaging", first / "home/vrrpd/packaging")
-    shutil.copyfile(vrrpd, first / "vrrpd")
+    (first / "home/vrrpd").mkdir()
+    if os.environ.get("PACKAGE"):
+        shutil.copyfile(os.environ["PACKAGE"], first / "vrrpd_test.deb")
+    else:
+        build_small_package(work, vrrpd, first / "vrrpd_test.deb")
     return guests
 
 

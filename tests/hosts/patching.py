@@ -24,13 +24,13 @@ SHORT_DRAIN = 2 * DOWNLOAD_TIME
 # The tutorial's pair, to which the guide refers.
 CONFIGURATION = """
 global_defs {{
-    @vrrpd fast_handover
+    fast_handover
     metrics {address}:9165
     nodes 192.0.2.1:9165 192.0.2.2:9165
     {preparation.keyword}
 }}
 vrrp_script haproxy {{
-    probe http://127.0.0.1/health  # vrrpd: allow probe-without-script
+    probe http://127.0.0.1/health
     interval 2
     fall 2
 }}
@@ -40,7 +40,7 @@ vrrp_instance web {{
     priority {priority}
     client_probe http://{vip}/health
     virtual_ipaddress {{
-        {vip}
+        {vip}/24
     }}
     track_script {{
         haproxy

@@ -129,9 +129,9 @@ fn every_test_that_the_documentation_names_exists() {
     };
     let mut missing = Vec::new();
     for page in ["requirements", "architecture", "decisions"] {
-        let text = read(&format!("docs/{page}.md"));
+        let text = read(&format!("docs/dev/{page}.md"));
         let names = quoted(&text).filter(is_test).filter(|name| !code.contains(name));
-        missing.extend(names.map(|name| format!("docs/{page}.md: {name}")));
+        missing.extend(names.map(|name| format!("docs/dev/{page}.md: {name}")));
     }
     assert_none(&missing);
 }
@@ -154,7 +154,7 @@ fn every_path_that_the_documentation_names_exists() {
 
 #[test]
 fn every_recipe_that_the_documentation_or_the_workflow_names_exists() {
-    let (justfile, page) = (read(".justfile"), read("docs/CONTRIBUTING.md"));
+    let (justfile, page) = (read(".justfile"), read("docs/dev/CONTRIBUTING.md"));
     let workflow = read(".github/workflows/ci.yml");
     let steps = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: "));
     let commands = quoted(&page).chain(steps).filter_map(|command| command.strip_prefix("just "));

@@ -38,11 +38,12 @@ has_separate_symbols() {
         has "$(readelf -SW "$work/root/usr/lib/debug/.build-id/$id.debug")" '\.symtab '
 }
 
-# Checks that every page is installed as Markdown and HTML, and that every manual page is.
+# Checks that every page for operators is installed as Markdown and HTML, and that every manual page is.
 has_whole_manual() {
     local page share=$work/root/usr/share
-    for page in README.md docs/*.md docs/*/*.md; do
-        cmp "$page" "$share/doc/vrrpd/$page" && ls "$share/doc/vrrpd/${page%.md}.html" || return 1
+    [ ! -e "$share/doc/vrrpd/docs/dev" ] || return 1
+    for page in README.md docs/*.md docs/{guides,reference}/*.md; do
+        ls "$share/doc/vrrpd/$page" "$share/doc/vrrpd/${page%.md}.html" || return 1
     done
     for page in docs/man/*; do
         zcmp "$page" "$share/man/man${page##*.}/${page##*/}.gz" || return 1

@@ -3,7 +3,7 @@
 #
 #   SELINUX_POLICY=DIRECTORY tests/packages/selinux.sh PATH_TO_VRRPD
 #
-# docs/reference/selinux.md describes DIRECTORY. Needs root and is part of `tests/run.sh release`. A Debian root file
+# docs/dev/CONTRIBUTING.md describes DIRECTORY. Needs root and is part of `tests/run.sh release`. A Debian root file
 # system is created once from this machine's apt sources and cached in PACKAGES_CACHE. With CHECK_TOOLS=1, the script only
 # reports a missing policy.
 set -euo pipefail
@@ -11,9 +11,9 @@ set -euo pipefail
 . "$repository/tests/packages/checks.sh"
 
 [ $# = 1 ] || fail "usage: SELINUX_POLICY=DIRECTORY $0 PATH_TO_VRRPD"
-[ -n "${SELINUX_POLICY:-}" ] || fail "set SELINUX_POLICY to a build of the CentOS Stream 9 policy; see docs/reference/selinux.md"
+[ -n "${SELINUX_POLICY:-}" ] || fail "set SELINUX_POLICY to a build of the CentOS Stream 9 policy; see docs/dev/CONTRIBUTING.md"
 for part in etc/selinux/targeted var/lib/selinux/targeted openstack; do
-    [ -d "$SELINUX_POLICY/$part" ] || fail "SELINUX_POLICY has no directory $part; see docs/reference/selinux.md"
+    [ -d "$SELINUX_POLICY/$part" ] || fail "SELINUX_POLICY has no directory $part; see docs/dev/CONTRIBUTING.md"
 done
 [ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 policy=$(realpath "$SELINUX_POLICY")

@@ -2,7 +2,7 @@
 
 use super::definition::Definition;
 
-/// A difference that can affect a migration; see `docs/guides/migration-differences.md`. The most important come first.
+/// A difference that can affect a migration; see `docs/differences.md`. The most important come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
     ForeignSource,

@@ -1,4 +1,4 @@
-//! The benchmarks that compare vrrpd with keepalived in `docs/performance.md`.
+//! The benchmarks that compare vrrpd with keepalived in `docs/performance.md` and `docs/dev/benchmarks.md`.
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits
@@ -46,7 +46,7 @@ const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
 
-/// The benchmarks of `docs/performance.md`, each with its arguments. They are run when none is named, with fewer rounds
+/// The benchmarks of the documentation, each with its arguments. They are run when none is named, with fewer rounds
 /// than on their own, so that they take little more than an hour.
 const ALL: &[&str] = &[
     "outage",

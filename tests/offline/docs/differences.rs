@@ -1,15 +1,17 @@
-//! Checks that every entry of `docs/differences.md` is linked to tests that exist, by `differences.toml`.
+//! Checks that every difference from keepalived in the documentation is linked to tests that exist, by `differences.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::repository;
 
-const PAGE: &str = include_str!("../../../docs/differences.md");
+const PAGES: [&str; 2] =
+    [include_str!("../../../docs/differences.md"), include_str!("../../../docs/dev/differences.md")];
 const TESTS: &str = include_str!("differences.toml");
 
-/// Returns the titles of the page's entries. An entry is a paragraph that starts with `**Title.**`.
+/// Returns the titles of the pages' entries. An entry is a paragraph that starts with `**Title.**`.
 fn titles() -> Vec<&'static str> {
-    let entries = PAGE.split("\n\n").filter_map(|paragraph| paragraph.strip_prefix("**"));
+    let paragraphs = PAGES.iter().flat_map(|page| page.split("\n\n"));
+    let entries = paragraphs.filter_map(|paragraph| paragraph.strip_prefix("**"));
     entries.map(|entry| entry.split_once(".**").expect("a title ends with a period").0).collect()
 }
 
@@ -39,7 +41,7 @@ fn every_listed_title_is_on_the_page() {
     let titles = titles();
     let stale: Vec<_> =
         tests_by_title().into_keys().filter(|title| !titles.contains(&title.as_str())).collect();
-    assert!(stale.is_empty(), "docs/differences.md has no entries with these titles: {stale:#?}");
+    assert!(stale.is_empty(), "the documentation has no differences with these titles: {stale:#?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Generates `docs/reference/commands.md` from `template.md` and the clap definitions of the command line.
+//! Generates `docs/reference/commands.md` from the Markdown files here and the clap definitions of the command line.
 
 mod statuses;
 
@@ -20,6 +20,8 @@ pub(crate) fn page() -> String {
         .replace("{{index}}", &index(&program))
         .replace("{{selection}}", &selection)
         .replace("{{subcommands}}", &subcommands.join("\n\n"))
+        .replace("{{reload}}", include_str!("reload.md").trim_end())
+        .replace("{{doctor}}", include_str!("doctor.md").trim_end())
         .replace("{{options}}", &options(&program))
 }
 

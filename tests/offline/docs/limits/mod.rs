@@ -1,4 +1,4 @@
-//! Generates `docs/reference/limits.md`, with the values of the constants that enforce the limits.
+//! Generates the section "Limits" of `docs/reference/daemon.md`, with the values of the constants that enforce them.
 
 use syn::{BinOp, Expr, ExprLit, Lit};
 
@@ -10,7 +10,7 @@ const TEMPLATE: &str = include_str!("template.md");
 const BYTES: &[(u64, &str)] = &[(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"), (1, "bytes")];
 const SECONDS: &[(u64, &str)] = &[(86_400, "days"), (3600, "h"), (60, "min"), (1, "s")];
 
-pub(crate) fn page() -> String {
+pub(crate) fn section() -> String {
     let mut parts = TEMPLATE.split('{');
     let mut page = parts.next().unwrap().to_owned();
     for part in parts {

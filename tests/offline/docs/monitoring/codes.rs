@@ -1,4 +1,5 @@
-//! Generates `docs/reference/codes.md` from the problem and reason codes in the source, and `codes.md`.
+//! Generates `docs/reference/codes.md` from the problem and reason codes in the source, `codes.md` and
+//! `conflicts.md`.
 
 use vrrpd_proto::health::Code;
 
@@ -29,5 +30,5 @@ pub(crate) fn page() -> String {
         page.list(group, codes(file, owner, method));
     }
     page.list("finding", api_codes("ReportedFindingKind"));
-    page.finish()
+    format!("{}\n{}", page.finish(), include_str!("conflicts.md"))
 }

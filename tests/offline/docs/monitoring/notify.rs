@@ -44,5 +44,5 @@ fn the_notify_reference_names_every_kind_of_alert() {
 
 #[test]
 fn the_conflict_reference_names_every_kind_of_conflict() {
-    assert_named("docs/reference/conflicts.md", conflict_kinds());
+    assert_named("docs/reference/codes.md", conflict_kinds());
 }

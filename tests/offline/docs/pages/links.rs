@@ -25,15 +25,13 @@ fn every_link_resolves() {
 }
 
 #[test]
-fn the_index_lists_every_page() {
-    const INDEX: &str = "docs/README.md";
-
-    let pages = all();
-    let links = pages.iter().find(|page| page.path().as_os_str() == INDEX).unwrap().links();
+fn an_index_lists_every_page() {
     assert_each_page(|page| {
+        let index = if page.is_for_developers() { "docs/dev/CONTRIBUTING.md" } else { "docs/README.md" };
+        let links = Page::new(index, repository::read(index)).links();
         let link = Link::Local { path: page.path().to_owned(), anchor: None };
-        let is_listed = page.path().as_os_str() == INDEX || links.contains(&link);
-        if is_listed { Vec::new() } else { vec![format!("{INDEX} has no link to this page")] }
+        let is_listed = page.path().as_os_str() == index || links.contains(&link);
+        if is_listed { Vec::new() } else { vec![format!("{index} has no link to this page")] }
     });
 }
 

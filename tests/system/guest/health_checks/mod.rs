@@ -43,7 +43,8 @@ fn compare(cases: Vec<Case>) {
     let theirs: Vec<_> = supported.filter_map(|case| Some((case, case.expected_of_keepalived()?))).collect();
     let mut errors = run(env!("CARGO_BIN_EXE_vrrpd"), &ours);
     errors.extend(run(keepalived.to_str().unwrap(), &theirs));
-    let differences = fs::read_to_string(format!("{ROOT}/docs/differences.md")).unwrap();
+    let pages = ["docs/differences.md", "docs/dev/differences.md"];
+    let differences = pages.map(|page| fs::read_to_string(format!("{ROOT}/{page}")).unwrap()).concat();
     let undocumented =
         cases.iter().filter_map(Case::exception).filter(|title| !differences.contains(&format!("**{title}")));
     errors.extend(undocumented.map(|title| format!("docs/differences.md has no entry \"{title}\"")));

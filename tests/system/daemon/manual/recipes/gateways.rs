@@ -1,4 +1,4 @@
-//! The recipes of `docs/guides/gateways.md`, with a real BIRD and conntrackd.
+//! The recipes of `docs/guides/recipes.md`, with a real BIRD and conntrackd.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -16,7 +16,7 @@ use crate::harness::namespace::{Namespace, write_sysctl};
 use crate::harness::node::Program;
 use crate::harness::script::executable;
 
-const PAGE: &str = include_str!("../../../../../docs/guides/gateways.md");
+const PAGE: &str = include_str!("../../../../../docs/guides/recipes.md");
 const BGP: &str = "Announcing the VIP by BGP";
 const FIREWALL: &str = "Failing over a stateful firewall";
 
