@@ -15,6 +15,11 @@ use super::probes::{Probe, known_differences};
 /// The `--config-id` of vrrpd and keepalived, which `@ID` lines in a configuration are matched against.
 const ID: &str = "node1";
 
+/// In seconds. keepalived 2.4.3 can hang on an input that crashes 2.2.7.
+const KEEPALIVED_TIMEOUT: &str = "20";
+/// The exit status of `timeout` after it has sent SIGKILL.
+const TIMED_OUT: i32 = 137;
+
 /// The network namespace in which configurations are tested. It disappears when the creating thread ends.
 pub(crate) struct Lab {
     keepalived: PathBuf,
@@ -72,10 +77,12 @@ impl Lab {
         directory
     }
 
-    /// Returns the exit status of `keepalived -t`, or the negated number of the signal that killed it.
+    /// Returns the exit status of `keepalived -t`, or the negated number of the signal that killed it. A keepalived
+    /// that hangs is killed.
     pub(crate) fn keepalived(&self, main: &Path, strict: bool) -> i32 {
         let state = tempfile::tempdir().unwrap();
-        let mut command = Command::new(&self.keepalived);
+        let mut command = Command::new("timeout");
+        command.args(["--foreground", "--signal=KILL", KEEPALIVED_TIMEOUT]).arg(&self.keepalived);
         command.arg("-t").arg("-f").arg(main).arg("-i").arg(ID);
         for (option, file) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers")] {
             command.arg(option).arg(state.path().join(file));
@@ -84,7 +91,11 @@ impl Lab {
             command.arg("-e");
         }
         let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status().unwrap();
-        status.code().unwrap_or_else(|| -status.signal().unwrap_or(1))
+        match status.code() {
+            Some(TIMED_OUT) => -libc::SIGKILL,
+            Some(code) => code,
+            None => -status.signal().unwrap_or(1),
+        }
     }
 
     /// Reads the configuration as `vrrpd -t` does.
