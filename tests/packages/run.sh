@@ -3,7 +3,8 @@
 #
 #   tests/packages/run.sh                  # all tests, with the dist builds; takes minutes
 #   tests/packages/run.sh unit container   # a selection of deb, takeover, purge, rpm, unit, container, docker,
-#                                          # pre_commit, guest, upgrade, unit_choice, last_resort, rpm_configuration, source
+#                                          # pre_commit, guest, upgrade, tutorial, unit_choice, last_resort,
+#                                          # rpm_configuration, source
 #
 # VRRPD names a prebuilt binary for the Debian and RPM packages, and STATIC_VRRPD one for the image; packaging/binary.sh
 # builds both. platforms.sh tests the other architectures.
@@ -440,6 +441,11 @@ test_upgrade() {
     DISK=$work/disk PYTHONPATH=tests/guest python3 -B tests/packages/upgrade.py "$VRRPD" || failed=1
 }
 
+# Follows the tutorial with the real package.
+test_tutorial() {
+    PACKAGE=$OUT/vrrpd_$version-1_$arch.deb tests/guest/tutorial.py "$VRRPD" || failed=1
+}
+
 # Installs, upgrades and removes vrrpd-keepalived while either unit runs.
 test_unit_choice() {
     create_disk
@@ -477,7 +483,7 @@ debs=("/tmp/vrrpd_$version-1_$arch.deb" "/tmp/vrrpd-keepalived_$version-1_all.de
 for kind in debian rpm; do
     check "packaging/$kind/build.sh" packaging/$kind/build.sh
 done
-[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest upgrade unit_choice last_resort rpm_configuration source
+[ $# -gt 0 ] || set -- deb takeover purge rpm unit container docker pre_commit guest upgrade tutorial unit_choice last_resort rpm_configuration source
 for name in "$@"; do
     echo "## $name"
     "test_$name"
