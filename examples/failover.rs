@@ -116,6 +116,12 @@ fn demonstrate() -> io::Result<()> {
 }
 
 fn switch_over_during_download(host1: &Host, lb1: &Daemon<'_>, client: &Host) -> io::Result<()> {
+    if run(lb1, &["status", "--json"])?.contains("drain_unavailable") {
+        return print_line(
+            "   Skipped: this kernel lacks the nftables features that drain_connections needs.",
+        );
+    }
+
     let listener = host1.inside(|| TcpListener::bind((Ipv4Addr::UNSPECIFIED, DOWNLOAD_PORT)))?;
     let mut download = client.inside(|| TcpStream::connect((VIP, DOWNLOAD_PORT)))?;
     download.set_read_timeout(Some(TIMEOUT))?;
