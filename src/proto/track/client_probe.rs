@@ -24,7 +24,7 @@ const RESULT_VALIDITY: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeardMaster {
     pub address: IpAddr,
-    /// The instance's counter of received adverts.
+    /// A number that changes with each advert.
     pub adverts_received: u64,
 }
 

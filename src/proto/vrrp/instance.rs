@@ -50,6 +50,8 @@ pub struct Instance {
     is_from_reload: bool,
     /// Since the last valid advert, one from the master was rejected or a reload has changed the authentication.
     may_reject_master: bool,
+    /// The valid adverts that arrived in FAULT. As in keepalived, the counters leave them out.
+    adverts_in_fault: u64,
 }
 
 /// Queries and settings.
@@ -70,6 +72,7 @@ impl Instance {
             log_limiter: PacketLogLimiter::default(),
             is_from_reload: false,
             may_reject_master: false,
+            adverts_in_fault: 0,
         }
     }
 
@@ -112,6 +115,11 @@ impl Instance {
 
     pub fn counters(&self) -> Counters {
         self.codec.counters().counters()
+    }
+
+    /// Returns a number that changes with each valid advert, in every state.
+    pub fn adverts_heard(&self) -> u64 {
+        self.counters().received + self.adverts_in_fault
     }
 
     pub fn clear_counters(&mut self) {
@@ -388,6 +396,7 @@ impl Instance {
         if state == State::Fault {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
                 self.may_reject_master = false;
+                self.adverts_in_fault += 1;
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
             return;

@@ -147,9 +147,7 @@ impl Entry {
 fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseReason> {
     match instance.adverts(now) {
         _ if instance.is_master() => Err(PauseReason::HoldsVip),
-        Adverts::From(address, _) => {
-            Ok(HeardMaster { address, adverts_received: instance.counters().received })
-        }
+        Adverts::From(address, _) => Ok(HeardMaster { address, adverts_received: instance.adverts_heard() }),
         Adverts::Absent | Adverts::Unknown => Err(PauseReason::NoAdverts),
     }
 }

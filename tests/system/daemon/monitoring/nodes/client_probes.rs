@@ -81,6 +81,22 @@ fn without_nodes_the_observer_alerts_once_even_in_maintenance_and_across_an_upgr
 }
 
 #[test]
+fn an_observer_in_fault_reports_the_outage() {
+    let site = Site::new(2);
+    let server = Server::start(&site, 1);
+    let [master, backup] = [1, 2].map(|number| site.start(number, &site.configuration(number, "", PROBE)));
+    wait_for_status(&site, &backup, "web is served by lb1 (verified by lb2)");
+    site.set_check(2, false);
+    wait_for_status(&site, &backup, "FAULT");
+
+    server.respond_with(UNHEALTHY);
+    for node in [&backup, &master] {
+        wait_for_status(&site, node, "the client probe from lb2 fails");
+    }
+    assert_eq!(check(&master), Some(2));
+}
+
+#[test]
 fn a_failure_on_one_of_two_observers_is_a_warning_about_that_observer() {
     let site = Site::new(3);
     let _server = Server::start(&site, 1);
