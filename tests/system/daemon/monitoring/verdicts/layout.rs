@@ -149,8 +149,9 @@ impl Layout {
             let listeners: Vec<_> = self.vrrpd_nodes().map(|node| format!("10.1.0.{node}:9165")).collect();
             text += &format!("@vrrpd metrics 10.1.0.{node}:9165\n@vrrpd nodes {}\n", listeners.join(" "));
         }
+        // keepalived 2.4 disables a script in a symlinked directory such as /bin.
         text += &format!(
-            "}}\nvrrp_script haproxy {{\nscript \"/bin/bash {}\"\ninterval 1\ntimeout 10\nweight {}\n}}\n",
+            "}}\nvrrp_script haproxy {{\nscript \"/usr/bin/bash {}\"\ninterval 1\ntimeout 10\nweight {}\n}}\n",
             check.display(),
             if self.has(Weighted) { -60 } else { 0 }
         );
