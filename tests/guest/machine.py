@@ -106,8 +106,10 @@ class Guest:
         self.directory = work / self.name
         self.process = None
         # Every system call in the guest switches between host processes, which is much faster on a single CPU.
+        # cargo-nextest numbers its running tests, whose first guests would otherwise all share one CPU.
         cpus = sorted(os.sched_getaffinity(0))
-        self.cpu = cpus[number % len(cpus)]
+        slot = int(os.environ.get("NEXTEST_TEST_GLOBAL_SLOT", "0"))
+        self.cpu = cpus[(slot + number) % len(cpus)]
         (self.directory / "lib").mkdir(parents=True)
         (self.directory / "lib/modules").symlink_to("/usr/lib/uml/modules")
         init = self.directory / "init"
