@@ -9,17 +9,30 @@ mod lab;
 mod probes;
 
 use lab::Lab;
+use probes::Probe;
 use vrrpd_test_support::namespace::Namespace;
+
+/// The sample has one of this many probes. A prime, because the probes repeat a few values for each keyword.
+const SAMPLE_STEP: usize = 7;
+
+#[test]
+fn probes_exit_with_keepalived_s_status() {
+    compare(&probes::all());
+}
+
+#[test]
+fn a_sample_of_probes_exits_with_keepalived_s_status() {
+    let sample: Vec<_> = probes::all().into_iter().step_by(SAMPLE_STEP).collect();
+    compare(&sample);
+}
 
 /// `vrrpd -t` and `keepalived -t` must exit with the same status, unless the test configuration declares an
 /// intended difference.
-#[test]
-fn probes_exit_with_keepalived_s_status() {
+fn compare(probes: &[Probe]) {
     let lab = Lab::new();
     let mut errors = Vec::new();
     let build_options = lab.build_options();
-    let probes = probes::all();
-    for probe in &probes {
+    for probe in probes {
         let directory = lab.write_files(probe);
         let main = directory.path().join(probe.main);
         let theirs = lab.keepalived(&main, probe.strict);
