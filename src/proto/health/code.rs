@@ -180,7 +180,8 @@ impl Code {
                 Critical,
                 "Client probe failing",
                 "On the MASTER, check that the service runs and listens on the VIP, and that the firewall accepts its \
-                 port. To try another node first, run `vrrpd switchover` there. A client probe never moves the VIP.",
+                 port. A client probe never moves the VIP. If a backup is healthy, you can move the VIP to it with \
+                 `vrrpd switchover` on the MASTER.",
             ),
             Self::AdvertsMissing => (
                 "adverts_missing",
