@@ -6,10 +6,9 @@
 Needs root and the packages user-mode-linux, kmod, busybox-static, sudo and systemd.
 """
 
-import os
 import shlex
 
-from machine import REPOSITORY, VIP, Guest, expect, main, wait_for
+from machine import REPOSITORY, VIP, Guest, expect, main, selected, wait_for
 
 UNITS = {
     "deb": "packaging/debian/vrrpd-keepalived.keepalived.service",
@@ -252,10 +251,6 @@ STEPS = {step.__name__: step for step in (
     forking_with_watchdog, other_file, oom_kill, sigkill)}
 # vrrpd.service has a watchdog and its own rules for restarts and stops.
 KEEPALIVED_ONLY = (late_interface, stop_of_control_group, wrapper_script, sigkill)
-
-
-def selected(variable, choices):
-    return os.environ.get(variable, "").split() or choices
 
 
 def test(work, vrrpd):

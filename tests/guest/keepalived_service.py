@@ -1,12 +1,12 @@
 #!/usr/bin/python3 -B
 """Tests keepalived.service and the init script of the Debian package against a real systemd.
 
-    tests/guest/keepalived_service.py PATH_TO_VRRPD
+    [STEPS="test_services ..."] tests/guest/keepalived_service.py PATH_TO_VRRPD
 
 Needs root and the packages user-mode-linux, kmod, busybox-static, systemd, psmisc and ipvsadm.
 """
 
-from machine import HOST, REPOSITORY, VIP, Guest, expect, main, wait_for
+from machine import HOST, REPOSITORY, VIP, Guest, expect, main, selected, wait_for
 
 # The address owner is MASTER at once. The long interval lets the cleanup resume the instance even in a slow guest.
 CONFIGURATION = f"""
@@ -142,6 +142,10 @@ def test_restarts(guest):
     guest.run("systemctl stop keepalived")
 
 
+STEPS = {step.__name__: step for step in (
+    test_stop_commands, test_stop_drop_in, test_services, test_missing_configuration, test_restarts)}
+
+
 def test(work, vrrpd):
     guest = Guest(work, 1, vrrpd)
     guest.add_unit("keepalived.service", (REPOSITORY / "packaging/debian/vrrpd-keepalived.keepalived.service").read_text())
@@ -156,8 +160,8 @@ def test(work, vrrpd):
     guest.power_on()
     guest.wait_for_boot()
     guest.run("ln -sf vrrpd /usr/sbin/keepalived && mkdir /etc/keepalived/extra && modprobe -d /dev/test -a ip_vs ip_vs_rr af_packet")
-    for step in (test_stop_commands, test_stop_drop_in, test_services, test_missing_configuration, test_restarts):
-        step(guest)
+    for name in selected("STEPS", STEPS):
+        STEPS[name](guest)
 
 
 main(test)

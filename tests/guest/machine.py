@@ -81,6 +81,10 @@ def wait_for(description, condition):
         time.sleep(0.2)
 
 
+def selected(variable, choices):
+    return os.environ.get(variable, "").split() or choices
+
+
 def host(command):
     subprocess.run(command, shell=True, check=True)
 

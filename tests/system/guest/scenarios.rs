@@ -71,6 +71,11 @@ fn keepalived_service_leaves_nothing_behind_when_a_script_ends_it() {
 }
 
 #[test]
+fn keepalived_service_leaves_nothing_behind_in_a_sample_of_stops() {
+    run(launcher("keepalived_service.py").arg(VRRPD).env("STEPS", "test_services"));
+}
+
+#[test]
 fn keepalived_service_honors_a_sample_of_drop_ins() {
     let steps = "late_interface directory_owners capability_list other_user_with_sudo";
     run(launcher("drop_ins.py").arg(VRRPD).env("UNITS", "deb").env("STEPS", steps));
