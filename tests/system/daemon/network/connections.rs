@@ -4,6 +4,8 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
+use socket2::SockRef;
+
 use crate::harness::cli::run_command;
 use crate::harness::lab::Lab;
 use crate::harness::node::Node;
@@ -21,7 +23,8 @@ impl Connection {
         let to = SocketAddr::new(address.parse().unwrap(), listener.local_addr().unwrap().port());
         let client = lab.bridge.inside(move || TcpStream::connect_timeout(&to, LIMIT)).unwrap();
         client.set_read_timeout(Some(LIMIT)).unwrap();
-        let (server, _) = listener.accept().unwrap();
+        SockRef::from(listener).set_read_timeout(Some(LIMIT)).unwrap();
+        let (server, _) = listener.accept().expect("the connection reaches this listener");
         server.set_read_timeout(Some(LIMIT)).unwrap();
         Self { client, server }
     }

@@ -82,6 +82,8 @@ impl Pair {
             self.nodes[node].has_address(self.protocol.vip())
                 && !self.nodes[1 - node].has_address(self.protocol.vip())
         });
+        // The node adds the VIP before it announces it. In between, a new connection would reach the old master.
+        command(&self.nodes[node], &["wait", "VI_1", "master"]);
     }
 
     fn is_on_loopback(&self, node: usize) -> bool {
