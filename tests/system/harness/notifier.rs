@@ -8,8 +8,6 @@ use std::time::{Duration, Instant};
 
 /// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Longest polling interval, for conditions that take long to evaluate.
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Wakes waiting tests. It counts notifications, so that none is lost between checking a condition and going
 /// to sleep.
@@ -28,18 +26,15 @@ impl Notifier {
         loop {
             let count = *self.0.0.lock().unwrap();
             // Read the clock first: a result from before a stall of this thread must not decide the timeout.
-            let attempted_at = Instant::now();
-            let is_last_attempt = attempted_at - started_at > limit;
+            let is_last_attempt = started_at.elapsed() > limit;
             if condition() {
                 return Some(started_at.elapsed());
             }
             if is_last_attempt {
                 return None;
             }
-            // A condition that starts a process would otherwise keep a CPU busy, and slow down the other tests.
-            let pause = (4 * attempted_at.elapsed()).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL);
             let unchanged = self.0.0.lock().unwrap();
-            drop(self.0.1.wait_timeout_while(unchanged, pause, |now| *now == count).unwrap());
+            drop(self.0.1.wait_timeout_while(unchanged, POLL_INTERVAL, |now| *now == count).unwrap());
         }
     }
 }
