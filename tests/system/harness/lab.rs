@@ -94,10 +94,15 @@ impl Lab {
         node.ip("link set eth0 up");
     }
 
+    /// Gives the bridge the address 2001:db8::fe, unless it has it already.
+    pub(crate) fn add_ipv6_client(&self) {
+        self.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
+    }
+
     /// Resolves `address` from the bridge by ARP or neighbour discovery. Returns the MAC address, or `None`
     /// if no host replies.
     pub(crate) fn resolve_mac(&self, address: &str) -> Option<String> {
-        self.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
+        self.add_ipv6_client();
         self.bridge.ip(&format!("neighbour flush to {address} dev br0"));
         let from = if address.contains(':') { "[::]:0" } else { "0.0.0.0:0" };
         let socket = self.bridge.inside(|| UdpSocket::bind(from)).unwrap();

@@ -142,7 +142,7 @@ fn differences(ours: &BTreeSet<String>, theirs: &BTreeSet<String>) -> Vec<String
 fn observe(program: Program, case: &Case) -> Observation {
     let lab = Lab::new(1).with_second_link();
     // The IPv6 unicast peer. Without it, no advert to it would be sent.
-    lab.bridge.ip("address add 2001:db8::fe/64 dev br0 nodad");
+    lab.add_ipv6_client();
     let host = lab.host(1);
     host.ip("link set eth0 group 5");
     let tap = Tap::new(&lab);

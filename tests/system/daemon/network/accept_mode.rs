@@ -249,7 +249,7 @@ fn a_busy_nftables_delays_no_advert() {
 
 fn lab() -> Lab {
     let lab = Lab::new(1);
-    lab.bridge.ip("address add 2001:db8::fe/64 dev br0 nodad");
+    lab.add_ipv6_client();
     lab
 }
 

@@ -22,6 +22,11 @@ impl Connection {
     pub(super) fn open(lab: &Lab, listener: &TcpListener, address: &str) -> Self {
         let to = SocketAddr::new(address.parse().unwrap(), listener.local_addr().unwrap().port());
         let client = lab.bridge.inside(move || TcpStream::connect_timeout(&to, LIMIT)).unwrap();
+        Self::accept(listener, client)
+    }
+
+    /// Accepts the connection of `client`, and limits how long each end waits.
+    pub(super) fn accept(listener: &TcpListener, client: TcpStream) -> Self {
         client.set_read_timeout(Some(LIMIT)).unwrap();
         SockRef::from(listener).set_read_timeout(Some(LIMIT)).unwrap();
         let (server, _) = listener.accept().expect("the connection reaches this listener");

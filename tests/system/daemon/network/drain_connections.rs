@@ -51,7 +51,7 @@ impl Pair {
     }
 
     fn start_in(lab: Lab, protocol: Protocol, lines: &[&str]) -> Self {
-        lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
+        lab.add_ipv6_client();
         let first = lab.host(1).start_copy(&protocol.configuration(1, HIGH, lines), &[]);
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(protocol.vip()));
         let second = lab.host(2).start_copy(&protocol.configuration(2, LOW, lines), &[]);
@@ -163,9 +163,8 @@ fn a_port_that_the_client_has_used_for_both_nodes_is_forwarded_after_a_move_back
         socket.bind(&SocketAddr::from(([10, 0, 0, 254], 20_000)).into()).unwrap();
         // Closing then sends a reset, which frees the port at once.
         socket.set_linger(Some(Duration::ZERO)).unwrap();
-        socket.set_read_timeout(Some(LIMIT)).unwrap();
         socket.connect_timeout(&SocketAddr::from(([10, 0, 0, 100], 80)).into(), LIMIT).unwrap();
-        Connection { client: socket.into(), server: pair.listeners[node].accept().unwrap().0 }
+        Connection::accept(&pair.listeners[node], socket.into())
     };
     let _lasting = pair.connect(0);
     let mut earlier = connect_from_fixed_port(0);
@@ -348,9 +347,9 @@ fn the_new_master_gets_the_replies_to_connections_that_it_opens_from_the_vip() {
     let listener = pair.lab.bridge.inside(|| TcpListener::bind("10.0.0.254:81")).unwrap();
     let address = listener.local_addr().unwrap();
     let client = master.namespace().inside(|| TcpStream::connect_timeout(&address, LIMIT)).unwrap();
-    let (server, from) = listener.accept().unwrap();
-    assert_eq!(from.ip().to_string(), pair.vip());
-    Connection { client, server }.assert_works();
+    let mut connection = Connection::accept(&listener, client);
+    assert_eq!(connection.server.peer_addr().unwrap().ip().to_string(), pair.vip());
+    connection.assert_works();
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::harness::protocol::{HIGH, LOW, Protocol};
 const KEYWORD: &str = "@vrrpd reset_connections";
 
 fn start_master(lab: &Lab, protocol: Protocol, lines: &[&str]) -> Node {
-    lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
+    lab.add_ipv6_client();
     let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, lines));
     lab.wait(LIMIT, "node 1 holds the VIP", || node.has_address(protocol.vip()));
     node

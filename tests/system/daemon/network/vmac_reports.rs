@@ -81,7 +81,7 @@ fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
         let node = host.start(Program::Subject, &Protocol::V3Ipv6.configuration(1, HIGH, &["use_vmac"]));
         wait_for_vip(&lab, &node, Protocol::V3Ipv6);
         host.namespace().inside(|| write_sysctl("net/ipv6/neigh/vrrp.51/delay_first_probe_time", "1"));
-        lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
+        lab.add_ipv6_client();
         // The reply leaves through the VMAC once the parent has no route to the sender.
         host.ip("address del 2001:db8::1/64 dev eth0");
         let neighbour = || host.ip_output("-6 neighbour show dev vrrp.51");

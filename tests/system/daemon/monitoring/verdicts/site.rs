@@ -79,7 +79,7 @@ impl<'l> Site<'l> {
     /// Creates the hosts, without booting them.
     pub(super) fn new(layout: &'l Layout, binary: &Path) -> Self {
         let lab = Lab::new(layout.nodes().count()).with_second_link();
-        lab.bridge.ip("address add 2001:db8::fe/64 dev br0 nodad");
+        lab.add_ipv6_client();
         // No node can observe a stale entry in the client's neighbor cache, so those must expire quickly.
         for family in ["ipv4", "ipv6"] {
             for (name, value) in [
