@@ -4,10 +4,8 @@ On $DISK, /srv/old has the packages of the last release, /srv/new the current on
 STEPS selects steps by name.
 """
 
-import os
-
 from disk_guest import DiskGuest
-from machine import VIP, expect, main
+from machine import VIP, expect, main, selected
 
 # The address owner is MASTER at once.
 CONFIGURATION = f"""
@@ -163,12 +161,11 @@ def test(work, _vrrpd):
     guest.power_on()
     guest.wait_for_boot()
 
-    selected = os.environ.get("STEPS", "").split()
-    for step in STEPS:
-        if not selected or step.__name__ in selected:
-            print(f"## {step.__name__}", flush=True)
-            reset(guest)
-            step(guest)
+    steps = {step.__name__: step for step in STEPS}
+    for name in selected("STEPS", steps):
+        print(f"## {name}", flush=True)
+        reset(guest)
+        steps[name](guest)
 
 
 if __name__ == "__main__":
