@@ -114,7 +114,8 @@ fn configuration(instances: u32) -> String {
         text.push_str("    priority 100\n    version 3\n    advert_int 0.5\n    virtual_ipaddress {\n");
         for number in index * 5..index * 5 + 5 {
             let [_, high, middle, low] = number.to_be_bytes();
-            writeln!(text, "        10.{high}.{middle}.{low}/24").unwrap();
+            // With a shorter prefix, some of these would get a warning as network or broadcast addresses.
+            writeln!(text, "        10.{high}.{middle}.{low}/32").unwrap();
         }
         text.push_str("    }\n}\n\n");
     }
