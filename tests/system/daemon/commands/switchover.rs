@@ -19,7 +19,6 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 /// Pings the VIP every millisecond while `work` runs, and returns the number of lost pings.
 fn count_lost_pings(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
-    lab.add_ipv6_client();
     // Resolve the address first, or the first pings would wait for that.
     assert!(lab.resolve_mac(protocol.bare_vip()).is_some());
     let mut ping = Command::new("ping");
