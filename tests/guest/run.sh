@@ -13,7 +13,7 @@
 # --with installs another program under the given name. GUEST_WORDS is written to /words, and GUEST_OPTIONS is passed to
 # QEMU. The exit status is 0 if every check passed; otherwise the console is printed.
 #
-# Needs the packages and downloads of `tests/setup/ci.sh`.
+# Needs the packages and downloads of `tests/setup/ci.sh`, and for --qemu those of `tests/setup/all.sh`.
 set -euo pipefail
 
 here=$(dirname "$(readlink -f "$0")")
@@ -39,7 +39,7 @@ for tool in busybox ip tcpdump nft ipvsadm; do
 done
 if [ $machine = qemu ]; then
     qemu=$(command -v qemu-system-x86_64 || echo "$downloads/qemu/root/qemu-system-x86_64")
-    [[ -x $qemu && -d $downloads/kernel ]] || fail "QEMU or the guest's kernel is missing; run tests/setup/ci.sh"
+    [[ -x $qemu && -d $downloads/kernel ]] || fail "QEMU or the guest's kernel is missing; run tests/setup/all.sh"
     module_trees=("$downloads"/kernel/lib/modules/*)
 else
     command -v linux.uml > /dev/null || fail "user-mode Linux is missing; run tests/setup/ci.sh"

@@ -9,5 +9,7 @@ status=0
 # This comes first, so that all releases share the build of their dependencies.
 if ./released.sh --available all; then ./released.sh all || status=1; fi
 ./ci.sh || status=1
+./kernel.sh > /dev/null || status=1
+./qemu.sh > /dev/null || status=1
 ./etcd.sh sid || status=1
 exit $status

@@ -10,9 +10,7 @@ status=0
     libip6tc2 prometheus corosync patroni python3-etcd postgresql resource-agents bird2 conntrackd conntrack \
     systemd haproxy sudo psmisc openssh-client openssh-sftp-server dropbear-bin strace git libssl-dev \
     pkg-config ansible-core || status=1
-for step in kernel qemu servers; do
-    "./$step.sh" > /dev/null || status=1
-done
+./servers.sh > /dev/null || status=1
 ./etcd.sh trixie || status=1
 if ./released.sh --available last; then ./released.sh last || status=1; fi
 exit $status
