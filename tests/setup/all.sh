@@ -10,6 +10,7 @@ status=0
 if ./released.sh --available all; then ./released.sh all || status=1; fi
 ./ci.sh || status=1
 ./kernel.sh > /dev/null || status=1
+for suite in bullseye bookworm; do ./generic-kernel.sh "$suite" || status=1; done
 ./qemu.sh > /dev/null || status=1
 ./etcd.sh sid || status=1
 exit $status

@@ -38,5 +38,26 @@ unpack() {
     rm ./*.deb
 }
 
+# from_suite SUITE COMMAND...: runs COMMAND with apt-get and apt-cache set up for another Debian suite on the configured
+# mirror. apt has a private state meanwhile, so nothing changes on the host.
+from_suite() (
+    mirror=$(debian_mirror)
+    apt=$(mktemp -d)
+    trap 'rm -rf "$apt"' EXIT
+    mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial" "$apt/empty"
+    : > "$apt/status"
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" > "$apt/sources.list"
+    # The host's hooks would update its own caches, such as that of AppStream.
+    printf '#clear APT::Update::%s;\n' Pre-Invoke Post-Invoke Post-Invoke-Success > "$apt/apt.conf"
+    options=(-c "$apt/apt.conf" -o Dir::State::Lists="$apt/lists" -o Dir::State::status="$apt/status"
+        -o Dir::Cache="$apt/cache" -o Dir::Etc::SourceList="$apt/sources.list" -o Dir::Etc::SourceParts="$apt/empty"
+        -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 -o Acquire::Languages=none
+        -o Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false)
+    apt-get() { command apt-get "${options[@]}" "$@"; }
+    apt-cache() { command apt-cache "${options[@]}" "$@"; }
+    apt-get -qq --error-on=any update
+    "${@:2}"
+)
+
 # is_at_least MINIMUM VERSION
 is_at_least() { printf '%s\n' "$1" "$2" | sort --check=quiet --version-sort; }
