@@ -1,6 +1,6 @@
 //! Makes `vrrpd maintenance on` wait until the instances have drained their TCP connections.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -28,8 +28,8 @@ const MAX_INSTANCES: usize = 3;
 )]
 pub(super) struct StatusUnavailable(String);
 
-/// Waits until none of the instances or sync groups in `names` is draining; no name selects all. Returns a line that
-/// describes the end of the drain, or `None` if there was none.
+/// Waits until none of the instances or sync groups in `names` is draining; no name selects all. Prints why
+/// connections break, as soon as that is known. Returns a line that describes the end of the drain, if there was one.
 pub(super) fn wait(
     socket: &Path,
     names: &[String],
@@ -40,17 +40,22 @@ pub(super) fn wait(
     let mut last_line: Option<Instant> = None;
     let mut ending = Ending::default();
     loop {
-        match draining_instances(socket, names) {
-            Ok(draining) if draining.is_empty() => return Ok(ending.describe()),
-            Ok(draining) => {
+        match instances(socket, names) {
+            Ok(mut draining) => {
+                print(&ending.new_warnings(&draining));
+                draining
+                    .retain(|one| one.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining));
+                if draining.is_empty() {
+                    return Ok(ending.describe());
+                }
+
                 ending.record(&draining);
                 last_status = Instant::now();
                 if shows_progress
                     && last_line.is_none_or(|at| at.elapsed() >= interval)
                     && let Some(line) = progress_line(&draining)
                 {
-                    // Progress is optional, so a failed write is not an error.
-                    drop(Stream::Stderr.write(line.as_bytes()));
+                    print(&line);
                     last_line = Some(Instant::now());
                 }
             }
@@ -61,18 +66,42 @@ pub(super) fn wait(
     }
 }
 
+/// The command has succeeded already, so a failed write is not an error.
+fn print(lines: &str) {
+    drop(Stream::Stderr.write(lines.as_bytes()));
+}
+
 /// What has been seen of the drains so far.
 #[derive(Default)]
 struct Ending {
-    has_drained: bool,
+    /// The instances that have been draining, without those that have given up.
+    drained: HashSet<String>,
+    /// The instances whose warning has been printed.
+    warned: HashSet<String>,
     /// The connections that each instance had in the last second of its drain.
     left_at_limit: HashMap<String, u64>,
 }
 
 impl Ending {
+    /// Returns a line for each warning that has not been printed yet.
+    fn new_warnings(&mut self, instances: &[Instance]) -> String {
+        let mut lines = String::new();
+        for Instance { name, drain, drain_warning, .. } in instances {
+            if let Some(warning) = drain_warning
+                && self.warned.insert(name.clone())
+            {
+                lines += &format!("{}\n", visible(&format!("{name}: {warning}")));
+                if drain.is_none() {
+                    self.drained.remove(name);
+                }
+            }
+        }
+        lines
+    }
+
     fn record(&mut self, draining: &[Instance]) {
-        self.has_drained = true;
         for instance in draining {
+            self.drained.insert(instance.name.clone());
             if let Some(drain) = instance.drain.as_ref().filter(|drain| drain.seconds_left <= 1) {
                 self.left_at_limit.insert(instance.name.clone(), drain.connections.unwrap_or_default());
             }
@@ -81,7 +110,7 @@ impl Ending {
 
     fn describe(&self) -> Option<String> {
         match self.left_at_limit.values().sum::<u64>() {
-            _ if !self.has_drained => None,
+            _ if self.drained.is_empty() => None,
             0 => Some("The drain has ended.\n".to_owned()),
             left => Some(format!(
                 "The drain has reached its time limit; TCP connections that were still open: {left}\n"
@@ -90,17 +119,13 @@ impl Ending {
     }
 }
 
-fn draining_instances(socket: &Path, names: &[String]) -> Result<Vec<Instance>, StatusUnavailable> {
+fn instances(socket: &Path, names: &[String]) -> Result<Vec<Instance>, StatusUnavailable> {
     let unavailable = |error: ClientError| StatusUnavailable(error.to_string());
     let node = client::status(socket, names).map_err(unavailable)?.value;
     if let Some(error) = node.error {
         return Err(StatusUnavailable(error.to_string()));
     }
-
-    let mut instances = node.instances;
-    instances
-        .retain(|instance| instance.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining));
-    Ok(instances)
+    Ok(node.instances)
 }
 
 /// Returns `None` while no instance is known to have a connection.

@@ -44,6 +44,7 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         group_master: None,
         client_probe: None,
         drain: None,
+        drain_warning: None,
         state,
         reason: Reason::Start,
         since: Instant::ZERO,

@@ -274,3 +274,21 @@ impl Drop for SharedWords {
         let _ = unsafe { munmap(self.first.cast(), self.len * size_of::<AtomicU64>()) };
     }
 }
+
+/// Returns the major and minor version of the running kernel. An unknown version counts as the oldest.
+pub(crate) fn kernel_version() -> (u32, u32) {
+    let host = nix::sys::utsname::uname().ok();
+    host.and_then(|host| parse_kernel_version(host.release().to_str()?)).unwrap_or_default()
+}
+
+/// Parses the major and minor version in a kernel release such as `4.18.0-553.el8.x86_64`.
+pub(crate) fn parse_kernel_version(release: &str) -> Option<(u32, u32)> {
+    let mut numbers = release.split(|character: char| !character.is_ascii_digit());
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+/// Whether this process runs in a user namespace other than the initial one, which maps every ID to itself.
+pub fn is_in_user_namespace() -> bool {
+    let map = std::fs::read_to_string("/proc/self/uid_map");
+    map.is_ok_and(|map| !map.split_whitespace().eq(["0", "0", "4294967295"]))
+}

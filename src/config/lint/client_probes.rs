@@ -1,7 +1,6 @@
 //! Lints for the `client_probe` lines of a `vrrp_instance`.
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Model, Probe, ProbeHost, VrrpInstance};
 
 use super::Finding;
@@ -10,7 +9,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     if model.client_probes.is_empty() {
         return;
     }
-    let services: Vec<Service> = model.virtual_servers.iter().map(|server| server.service.clone()).collect();
+    let traffic = model.balanced_traffic(&[]);
     let instances: FxHashMap<&str, &VrrpInstance> =
         model.instances.iter().map(|instance| (instance.name.as_str(), &**instance)).collect();
 
@@ -31,7 +30,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                 add("client-probe-not-of-vip", text);
             }
         }
-        if let Some(endpoint) = client_probe.balanced_endpoint(model, &services) {
+        if let Some(endpoint) = client_probe.balanced_destination(model, &traffic) {
             let text = format!(
                 "the client probe of `{name}` never runs, because this node's own virtual server for {endpoint} would \
                  take its connection; remove the line, or probe a port that has no virtual server"

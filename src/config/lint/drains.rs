@@ -5,6 +5,11 @@ use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
 use super::Finding;
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    if !model.global.has_drain_connections {
+        return;
+    }
+    let traffic = model.balanced_traffic(&[]);
+
     for instance in model.instances.iter().filter(|instance| instance.drain_connections.is_some()) {
         let name = &instance.name;
         let mut add = |code, text| {
@@ -12,7 +17,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             found.push(Finding { code, block: "vrrp_instance", name, keyword: "drain_connections", text });
         };
 
-        let scope = match DrainScope::of(instance, model, &[]) {
+        let scope = match DrainScope::new(instance, model, &traffic) {
             Ok(scope) => scope,
             Err(obstacle) => {
                 let text = format!("`drain_connections` has no effect on `{name}`, because {obstacle}");
@@ -26,8 +31,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         }
         if !instance.routes.is_empty() || !instance.rules.is_empty() {
             let text = format!(
-                "a node that drains `{name}` has removed its virtual routes and rules, so a client that it can reach \
-                 only through them hangs; make such routes static, or remove `drain_connections`"
+                "a node that drains `{name}` has removed its virtual routes and rules, so it does not drain while it has \
+                 a client that it can reach only through them; make such routes static, or remove `drain_connections`"
             );
             add("drain-without-routes", text);
         }

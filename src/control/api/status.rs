@@ -173,6 +173,10 @@ pub struct Instance {
     /// Set while the instance drains or forwards TCP connections (`drain_connections`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<Box<Drain>>,
+    /// Why TCP connections break in the last move of the VIPs, although the instance has `drain_connections`. Set on the
+    /// old master for as long as its drain could have lasted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain_warning: Option<String>,
     /// Whether notify scripts of the instance are queued or running.
     #[serde(default, rename = "has_hooks")]
     pub has_notify_scripts: bool,

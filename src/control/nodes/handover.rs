@@ -62,8 +62,14 @@ pub enum HandoverAnswer {
     Verified,
     /// The reports neither rule out the handover nor show that it will go well.
     Unverified,
-    /// The progress of each takeover, in the order of [`HandoverQuery::After`], and the names of the peers.
-    Progress(Vec<Progress>, PeerNames),
+    /// The answer to [`HandoverQuery::After`].
+    Progress {
+        /// The progress of each takeover, in the order of the query.
+        takeovers: Vec<Progress>,
+        peers: PeerNames,
+        /// The VIPs that have moved to a node without `drain_connections`, although this node has the keyword.
+        without_drain: Vec<IpAddr>,
+    },
 }
 
 /// The names of other nodes, by the source address of their adverts.
@@ -93,9 +99,11 @@ impl HandoverQuery {
 
         match self {
             Self::Before { names, to, release } => review.before(names, to.as_deref(), *release),
-            Self::After { moved, to, peers } => {
-                HandoverAnswer::Progress(review.after(moved, to.as_deref()), name_peers(&cluster, peers))
-            }
+            Self::After { moved, to, peers } => HandoverAnswer::Progress {
+                takeovers: review.after(moved, to.as_deref()),
+                peers: name_peers(&cluster, peers),
+                without_drain: review.vips_without_drain(moved),
+            },
             Self::Rejoin { names } => review.rejoin(names),
         }
     }
@@ -142,6 +150,21 @@ impl HandoverReview<'_> {
             });
         }
         progress
+    }
+
+    fn vips_without_drain(&self, moved: &[String]) -> Vec<IpAddr> {
+        let mut vips = Vec::new();
+        if moved.is_empty() {
+            return vips;
+        }
+        for router in self.select(moved).iter().flat_map(|unit| &unit.routers) {
+            if let Some(own) = router.member(self.local).filter(|own| own.has_drain() == Some(true))
+                && router.masters().any(|master| master.has_drain() == Some(false))
+            {
+                vips.extend(own.vips());
+            }
+        }
+        vips
     }
 
     fn target(&self, to: Option<&str>) -> Option<usize> {

@@ -31,6 +31,11 @@ impl Member<'_> {
         self.settings.is_some_and(InstanceSettings::has_lease)
     }
 
+    /// Whether the instance has `drain_connections`, if that is known.
+    pub(super) fn has_drain(&self) -> Option<bool> {
+        self.settings.map(InstanceSettings::has_drain)
+    }
+
     /// Whether the instance takes part in an election, and could acquire the lease that it needs.
     pub(super) fn can_win(&self) -> bool {
         let needs_etcd = self.settings.is_some_and(InstanceSettings::has_strict_lease);

@@ -318,6 +318,7 @@ impl StateCache {
             waits_for_fence: view.fence(status.waits_for_fence.as_ref()),
             fence_error: view.fence(status.fence_error.as_ref()),
             drain: status.drain.as_ref().map(|drain| Box::new(Drain::of(**drain, self.clock))),
+            drain_warning: status.drain_warning.as_ref().map(ToString::to_string),
             has_notify_scripts: status.is_notifying,
         })
     }

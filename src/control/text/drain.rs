@@ -8,7 +8,7 @@ pub fn describe_drain(drain: &Drain) -> String {
     if drain.role == DrainRole::Forwarding {
         let predecessor =
             drain.predecessor.map_or("the previous master".to_owned(), |address| address.to_string());
-        return format!("forwarding the TCP connections of {predecessor} for another {seconds} s");
+        return format!("forwarding the TCP connections of {predecessor} for at most {seconds} s");
     }
 
     let connections = match drain.connections {

@@ -102,6 +102,7 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     notes.extend(lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight)));
     notes.extend(admin::notes(instance));
     notes.extend(instance.drain.as_deref().map(describe_drain));
+    notes.extend(instance.drain_warning.clone());
     if let Some(fence) = &instance.waits_for_fence {
         notes.push(format!("waiting for {}", describe_wait(&fence.node)));
     }

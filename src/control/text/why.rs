@@ -121,6 +121,9 @@ fn instance_details(instance: &Instance) -> Vec<String> {
     if let Some(drain) = &instance.drain {
         lines.push(format!("{name} is {}", describe_drain(drain)));
     }
+    if let Some(warning) = &instance.drain_warning {
+        lines.push(format!("{name}: {warning}"));
+    }
     lines.extend(services::sentences(instance));
     if let Some(fence) = &instance.waits_for_fence {
         lines.push(format!("{name} is waiting for {}: {}", describe_wait(&fence.node), fence.detail));

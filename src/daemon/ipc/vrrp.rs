@@ -11,7 +11,7 @@ use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint, Sources};
 use vrrpd_control::{Description, Identity, InstanceTransition, StatusBatch};
 use vrrpd_model::cluster::ServerSettings;
-use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::config::virtual_server::{Service, VirtualService};
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{
@@ -44,7 +44,7 @@ pub(crate) type PackedServers = Vec<PackedServer>;
 /// A serialized virtual server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PackedServer {
-    service: Service,
+    service: VirtualService,
     pub(crate) server: Packed<VirtualServer>,
     /// Hash of the virtual server's configuration text, with which the next reload can skip the block if it is
     /// unchanged.
@@ -63,7 +63,7 @@ impl PackedServer {
         let needs = checks.map(|check| CheckNeeds::of_checks([check]));
         let client_needs = needs.clone().filter(|needs| needs.reads_replies());
         Self {
-            service: server.service.clone(),
+            service: VirtualService::of(server),
             server: Packed::of(server),
             fingerprint,
             has_scripts: server.commands().next().is_some(),
@@ -79,8 +79,8 @@ impl PackedServer {
 
 /// A configuration with its host lookups (users, paths, permissions) resolved.
 ///
-/// `S` is the form of the virtual servers: serialized for the supervisor and the checker process, and only their [`Service`] for
-/// the VRRP worker.
+/// `S` is the form of the virtual servers: serialized for the supervisor and the checker process, and only their
+/// [`VirtualService`] for the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct WorkerConfig<S = PackedServer> {
     pub(crate) model: BaseModel,
@@ -105,7 +105,7 @@ impl WorkerConfig {
 
     /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
     pub(crate) fn services(&self) -> impl Iterator<Item = &Service> {
-        self.virtual_servers.iter().map(|one| &one.service)
+        self.virtual_servers.iter().map(|one| one.service.service())
     }
 
     /// Whether a virtual server has a `MISC_CHECK` or a notify script.
@@ -183,7 +183,7 @@ pub(crate) struct StoredConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PackedConfig {
     /// The serialized configuration without its VRRP instances.
-    rest: Packed<WorkerConfig<Service>>,
+    rest: Packed<WorkerConfig<VirtualService>>,
     instances: Instances,
 }
 
@@ -193,7 +193,7 @@ impl PackedConfig {
     pub(crate) fn unpack_after(
         &self,
         running: &FxHashMap<u64, Arc<VrrpInstance>>,
-    ) -> (WorkerConfig<Service>, Vec<u64>) {
+    ) -> (WorkerConfig<VirtualService>, Vec<u64>) {
         let mut config = self.rest.unpack();
         let (instances, fingerprints) = self.instances.unpack_after(running);
         config.model.without_servers_mut().instances = instances;
@@ -207,7 +207,7 @@ impl PackedConfig {
     }
 
     /// Deserializes everything except the VRRP instances.
-    pub(crate) fn without_instances(&self) -> WorkerConfig<Service> {
+    pub(crate) fn without_instances(&self) -> WorkerConfig<VirtualService> {
         self.rest.unpack()
     }
 
@@ -216,7 +216,7 @@ impl PackedConfig {
         self.unpack().model.into_without_servers()
     }
 
-    pub(crate) fn unpack(&self) -> WorkerConfig<Service> {
+    pub(crate) fn unpack(&self) -> WorkerConfig<VirtualService> {
         let mut config = self.rest.unpack();
         config.model.without_servers_mut().instances = self.instances.unpack();
         config
@@ -355,6 +355,8 @@ pub(crate) enum ToVrrp {
     Retire,
     /// Tells a VRRP process that is stopping not to wait for its drains.
     AbortDrains,
+    /// The node that has taken over these VIPs reports that it lacks `drain_connections`.
+    SuccessorLacksDrain(Vec<IpAddr>),
 }
 
 /// A message from the VRRP process to the supervisor.

@@ -295,7 +295,7 @@ impl<'a> Supervisor<'a> {
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
-            ChildrenEvent::HandoverAnswer(id, answer) => self.commands.peers_answered(id, answer),
+            ChildrenEvent::HandoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mails(alerts) => alerts.iter().for_each(|alert| self.mailer.alert(alert)),
@@ -342,6 +342,15 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Instances { .. },
             ) => {}
         }
+    }
+
+    fn handle_handover_answer(&mut self, id: u32, answer: HandoverAnswer) {
+        if let HandoverAnswer::Progress { without_drain, .. } = &answer
+            && !without_drain.is_empty()
+        {
+            self.children.vrrp_mut().send(&ToVrrp::SuccessorLacksDrain(without_drain.clone()));
+        }
+        self.commands.peers_answered(id, answer);
     }
 
     fn handle_request(&mut self, request: Request) {

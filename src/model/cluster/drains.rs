@@ -22,9 +22,7 @@ pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<I
             ),
             None => (
                 format!("{has} has `drain_connections` and {other} does not"),
-                format!(
-                    "a planned move breaks all connections, and the clients of {other} can hang for {most} s"
-                ),
+                "a planned move breaks all connections".to_owned(),
             ),
         };
         let text = format!("{summary}, so {consequence}; use the same `drain_connections` on all nodes");

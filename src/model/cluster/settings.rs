@@ -209,6 +209,11 @@ impl NodeSettings {
 }
 
 impl InstanceSettings {
+    /// Whether the instance has `drain_connections`.
+    pub fn has_drain(&self) -> bool {
+        self.drain_seconds.is_some()
+    }
+
     pub(super) fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
         Self {
             name: instance.name.clone(),

@@ -2,12 +2,11 @@
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::address::VirtualAddress;
+use super::address::{Prefix, VirtualAddress};
 use super::model::Model;
-use super::virtual_server::{GroupEntry, Service};
+use super::virtual_server::{BalancedTraffic, Protocol, Service, VirtualService};
 use super::vrrp_instance::VrrpInstance;
 
 /// The TCP connections that an instance drains and forwards.
@@ -15,6 +14,9 @@ use super::vrrp_instance::VrrpInstance;
 pub struct DrainScope {
     vips: Vec<IpAddr>,
     balanced: Vec<SocketAddr>,
+    /// The destinations of the routes that only a master has.
+    master_routes: Vec<Prefix>,
+    has_virtual_rules: bool,
 }
 
 /// Why `drain_connections` has no effect on an instance.
@@ -37,15 +39,9 @@ impl fmt::Display for DrainObstacle {
             Self::Takeover => "its `vrrp_takeover` must release the VIPs and services before another node takes over",
             Self::NoAccept => "it does not accept packets to its VIPs (`no_accept` or strict mode)",
             Self::FirewallMark => "a virtual server selects packets by firewall mark, so any port may belong to IPVS",
-            Self::NoVip => "each of its VIPs is link-local, is on another interface, or has a virtual server for all ports",
+            Self::NoVip => "each of its VIPs is link-local, is on another interface, or has a virtual server for all TCP ports",
         })
     }
-}
-
-/// The addresses and the port of a virtual server. Port 0 means every port.
-struct BalancedRange {
-    addresses: RangeInclusive<IpAddr>,
-    port: u16,
 }
 
 impl DrainScope {
@@ -54,37 +50,58 @@ impl DrainScope {
     /// Limit on the time by which drains delay a shutdown. A node that is stopping is no standby.
     pub const MAX_WAIT_AT_STOP: Duration = Duration::from_secs(20);
 
-    /// Determines the connections of `instance`. `services` are virtual servers that `model` does not list.
+    /// Determines the connections of `instance`. `traffic` is what the virtual servers of `model` receive.
     ///
     /// # Errors
     /// The keyword has no effect on this instance.
-    pub fn of(instance: &VrrpInstance, model: &Model, services: &[Service]) -> Result<Self, DrainObstacle> {
+    pub fn new(
+        instance: &VrrpInstance,
+        model: &Model,
+        traffic: &BalancedTraffic,
+    ) -> Result<Self, DrainObstacle> {
         if model.takeovers.iter().any(|takeover| takeover.members.contains(&instance.name)) {
             return Err(DrainObstacle::Takeover);
         }
         if instance.blocks_packets() {
             return Err(DrainObstacle::NoAccept);
         }
-        let ranges = balanced_ranges(model, services)?;
+        let none = BalancedTraffic::default();
+        let traffic = if model.global.place.net_namespace_ipvs.is_some() { &none } else { traffic };
+        if traffic.has_fwmark() {
+            return Err(DrainObstacle::FirewallMark);
+        }
 
-        let mut scope = Self { vips: Vec::new(), balanced: Vec::new() };
+        let mut master_routes: Vec<Prefix> =
+            instance.all_addresses().map(|vip| vip.prefix.subnet()).collect();
+        master_routes.extend(instance.routes.iter().map(|route| route.destination));
+        master_routes.dedup();
+        let has_virtual_rules = !instance.rules.is_empty();
+        let mut scope = Self { vips: Vec::new(), balanced: Vec::new(), master_routes, has_virtual_rules };
         for vip in instance.all_addresses().filter(|vip| Self::can_cover(instance, vip)) {
-            scope.add_vip(vip.prefix.address(), &ranges);
+            scope.add_vip(vip.prefix.address(), traffic);
         }
         if scope.vips.is_empty() { Err(DrainObstacle::NoVip) } else { Ok(scope) }
     }
 
-    /// Whether `vip` is on the instance's interface and can move to `lo`. A link-local address cannot, because its
-    /// sockets are bound to the interface.
+    /// Like [`Self::new`]. `services` are virtual servers of any protocol that `model` does not list.
+    ///
+    /// # Errors
+    /// The keyword has no effect on this instance.
+    #[deprecated(note = "use `new`, which distinguishes TCP from UDP")]
+    pub fn of(instance: &VrrpInstance, model: &Model, services: &[Service]) -> Result<Self, DrainObstacle> {
+        Self::new(instance, model, &model.balanced_traffic(&VirtualService::for_any_protocol(services)))
+    }
+
+    /// Whether `vip` is on the instance's interface, and its sockets work without it. Those of a link-local address do
+    /// not, because they are bound to the interface.
     fn can_cover(instance: &VrrpInstance, vip: &VirtualAddress) -> bool {
         let is_link_local = matches!(vip.prefix.address(), IpAddr::V6(vip) if vip.is_unicast_link_local());
         let is_on_interface = vip.dev.is_none() || vip.dev == instance.interface;
         instance.interface.is_some() && is_on_interface && !is_link_local
     }
 
-    fn add_vip(&mut self, vip: IpAddr, ranges: &[BalancedRange]) {
-        let of_vip = ranges.iter().filter(|range| range.addresses.contains(&vip));
-        let mut ports: Vec<u16> = of_vip.map(|range| range.port).collect();
+    fn add_vip(&mut self, vip: IpAddr, traffic: &BalancedTraffic) {
+        let mut ports: Vec<u16> = traffic.ports(vip, Protocol::Tcp).collect();
         if ports.contains(&0) {
             return;
         }
@@ -104,30 +121,12 @@ impl DrainScope {
     pub fn balanced(&self) -> &[SocketAddr] {
         &self.balanced
     }
-}
 
-fn balanced_ranges(model: &Model, services: &[Service]) -> Result<Vec<BalancedRange>, DrainObstacle> {
-    let mut ranges = Vec::new();
-    if model.global.place.net_namespace_ipvs.is_some() {
-        return Ok(ranges);
+    /// Whether a master may reach `client` through the subnet of a VIP, a virtual route or a virtual rule.
+    pub fn is_routed_by_master(&self, client: IpAddr) -> bool {
+        let contains_client = |route: &Prefix| {
+            Prefix::new(client, route.length()).is_some_and(|own| own.subnet() == route.subnet())
+        };
+        self.has_virtual_rules || self.master_routes.iter().any(contains_client)
     }
-
-    for service in model.virtual_servers.iter().map(|server| &server.service).chain(services) {
-        match service {
-            Service::Address { address, port } => {
-                ranges.push(BalancedRange { addresses: *address..=*address, port: *port });
-            }
-            Service::Fwmark(_) => return Err(DrainObstacle::FirewallMark),
-            Service::Group(name) => {
-                let group = model.virtual_server_groups.iter().find(|group| group.name == *name);
-                for entry in group.into_iter().flat_map(|group| &group.entries) {
-                    let GroupEntry::Range { first, last, port } = *entry else {
-                        return Err(DrainObstacle::FirewallMark);
-                    };
-                    ranges.push(BalancedRange { addresses: first..=last, port });
-                }
-            }
-        }
-    }
-    Ok(ranges)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::virtual_server::{BalancedTraffic, VirtualService};
 use super::{
     AnnounceLimits, BfdInstance, ClientProbe, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks,
     Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer,
@@ -75,6 +76,12 @@ pub struct Model {
 }
 
 impl Model {
+    /// Returns the packets that the virtual servers receive. `others` are virtual servers that this model does not list.
+    pub fn balanced_traffic(&self, others: &[VirtualService]) -> BalancedTraffic {
+        let listed = self.virtual_servers.iter().map(VirtualService::of);
+        BalancedTraffic::new(listed.chain(others.iter().cloned()), &self.virtual_server_groups)
+    }
+
     /// Whether the verdicts on the VIPs are evaluated periodically, so that they can raise alerts. That keeps the control
     /// process running, and therefore needs one of vrrpd's own keywords.
     pub fn monitors_verdicts(&self) -> bool {

@@ -1,56 +1,14 @@
 //! The actions that drains request from the host, and the results that it reports.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use vrrpd_model::config::DrainScope;
-use vrrpd_model::units::{IfIndex, IfName, Instant, MacAddr};
+use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
-use crate::track::Link;
+use super::signal::{OutgoingSignal, Signal};
+use super::target::DrainTarget;
+use super::warning::DrainWarning;
 use crate::vrrp::InstanceId;
-
-/// The connections of one instance, and the interface on which their segments arrive.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DrainTarget {
-    scope: DrainScope,
-    interface: IfIndex,
-    interface_name: IfName,
-    mac: MacAddr,
-}
-
-impl DrainTarget {
-    /// Returns `None` if segments cannot be forwarded by MAC address on `link`, or if `link` is in a VRF, to which `lo`
-    /// does not belong.
-    pub fn new(scope: DrainScope, link: &Link) -> Option<Self> {
-        if link.noarp || link.vrf.is_some() {
-            return None;
-        }
-        Some(Self { scope, interface: link.index, interface_name: link.name.clone(), mac: link.mac? })
-    }
-
-    pub fn vips(&self) -> &[IpAddr] {
-        self.scope.vips()
-    }
-
-    /// See [`DrainScope::balanced`].
-    pub fn balanced(&self) -> &[SocketAddr] {
-        self.scope.balanced()
-    }
-
-    /// Returns the instance's `interface`, which is the parent of any VMAC.
-    pub fn interface(&self) -> IfIndex {
-        self.interface
-    }
-
-    pub fn interface_name(&self) -> &IfName {
-        &self.interface_name
-    }
-
-    /// Returns the MAC address of [`Self::interface`].
-    pub fn mac(&self) -> MacAddr {
-        self.mac
-    }
-}
 
 /// The node to which a master forwards segments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,50 +28,92 @@ pub enum DrainAction {
         target: Arc<DrainTarget>,
         until: Instant,
     },
-    /// Forward the segments of unknown connections until the given time, and end [`Self::DropMisdirected`]. The
-    /// instance's later actions must wait for the rules.
+    /// Forward the segments of unknown connections until the given time. The instance's later actions must wait for the
+    /// rules. The result is [`DrainEvent::Forwarding`] or [`DrainEvent::NotForwarding`].
     Forward {
         target: Arc<DrainTarget>,
         to: NextHop,
         until: Instant,
+        /// Whether this node was still draining, so that it probably has connections already.
+        was_draining: bool,
     },
     StopForwarding,
-    /// Add the VIPs to `lo` until the given time, without answering ARP for them.
+    /// Accept the TCP and ICMP packets that arrive for the VIPs until the given time, without holding the VIPs.
     Keep {
         target: Arc<DrainTarget>,
         until: Instant,
     },
-    /// Drop the segments that are sent to a virtual MAC address, until the given time. They belong to the successor, and
-    /// the kernel would reset their connections. They arrive when a switch floods them, and when this node advertises
-    /// again.
-    DropMisdirected {
-        target: Arc<DrainTarget>,
-        until: Instant,
-    },
-    /// Reset the connections, ahead of the queued removal of the VIPs.
+    /// Undo [`Self::Keep`].
+    Release(Arc<DrainTarget>),
+    /// Drop the resets with which the kernel refuses new connections. Clients still send their SYNs here until a
+    /// successor takes over, and the service may have stopped. A client that gets no answer tries again.
+    DropRefusals(Arc<DrainTarget>),
+    StopDroppingRefusals,
+    /// Reset the connections, ahead of the queued actions. A connection whose reset cannot be sent is left alone, because
+    /// it can continue if the VIP returns.
     Reset(Arc<DrainTarget>),
-    /// Remove the addresses that [`Self::Keep`] has added.
-    RemoveFromLoopback(Arc<DrainTarget>),
-    /// Remove the instance's rules of [`Self::Forward`] and [`Self::DropMisdirected`].
-    RemoveRules,
+    /// Send a signal at once.
+    Signal(OutgoingSignal),
+}
+
+/// What the kernel can do for a master that forwards.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KernelSupport {
+    /// The kernel rejects the rules, so the keyword has no effect.
+    None,
+    /// The kernel lacks the egress hook of Linux 5.16.
+    IngressOnly,
+    #[default]
+    Full,
 }
 
 /// An input for the drains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainEvent {
-    /// Whether the kernel supports the rules. Without them, the keyword has no effect.
-    Supported(bool),
+    Supported(KernelSupport),
     /// The result of `Action::CountConnections`. It is empty if the connections cannot be listed.
     Counted(Vec<ConnectionCount>),
-    /// The [`DrainAction::Forward`] or [`DrainAction::Keep`] with this `until` has failed, or has been undone.
-    Failed { instance: InstanceId, until: Instant },
+    /// The rules of the [`DrainAction::Forward`] with this `until` are installed.
+    Forwarding {
+        instance: InstanceId,
+        until: Instant,
+        to: MacAddr,
+    },
+    /// The [`DrainAction::Forward`] with this `until` has failed, or has been undone. `to` is the predecessor, unless
+    /// that is unreachable.
+    NotForwarding {
+        instance: InstanceId,
+        until: Instant,
+        to: Option<MacAddr>,
+    },
+    /// The [`DrainAction::Keep`] with this `until` has failed.
+    NotKept {
+        instance: InstanceId,
+        until: Instant,
+    },
+    /// A signal for this host has arrived on the interface.
+    Signal(IfIndex, Signal),
+    /// The node that has taken over these VIPs reports that it does not have `drain_connections`.
+    SuccessorLacksKeyword(Vec<IpAddr>),
     /// The shutdown must not wait for drains. They end at once, and no other begins.
     Abort,
 }
 
+/// A draining instance whose connections are to be counted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountTarget {
+    pub instance: InstanceId,
+    pub target: Arc<DrainTarget>,
+    /// Whether another node holds the VIPs. This node's own earlier connections to them must then be reset, because
+    /// their segments no longer stay on this host.
+    pub has_successor: bool,
+}
+
 /// The number of connections that a draining instance has left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectionCount {
     pub instance: InstanceId,
     pub connections: u64,
+    /// What may keep some of the connections from being drained, with one entry for each kind.
+    pub warnings: Vec<DrainWarning>,
 }

@@ -17,7 +17,10 @@ pub(crate) enum Departure {
     /// Another node is MASTER already.
     Drain,
     /// The instance has sent priority 0. It drains, but resets its connections if no successor advertises.
-    DrainIfSucceeded,
+    /// `has_waited` is set if `fast_handover` has already waited as long as a shutdown allows.
+    DrainIfSucceeded {
+        has_waited: bool,
+    },
     Reset,
 }
 
@@ -36,7 +39,7 @@ impl Tenure {
         }
 
         let is_planned = match (election.reason(), election.switchover_role()) {
-            (Reason::Stop, _) => self.handover.is_none_or(Handover::is_overlapping),
+            (Reason::Stop, _) => true,
             (Reason::AddressRemoved | Reason::Stalled | Reason::Services | Reason::Lease, _) => false,
             // Another member of the sync group has lost a VIP or a route.
             (Reason::Group, _) if has_resigned => false,
@@ -45,10 +48,13 @@ impl Tenure {
             (Reason::Maintenance, _) => false,
             _ => !is_degraded,
         };
-        match (is_planned, has_resigned) {
-            (false, _) => Departure::Reset,
-            (true, false) => Departure::Drain,
-            (true, true) => Departure::DrainIfSucceeded,
+        let has_waited = self.handover.is_some_and(|handover| !handover.is_overlapping());
+        if !is_planned {
+            Departure::Reset
+        } else if has_resigned || has_waited {
+            Departure::DrainIfSucceeded { has_waited }
+        } else {
+            Departure::Drain
         }
     }
 }

@@ -1,120 +1,52 @@
-//! The state machine of the instances that are draining or forwarding.
+//! The state machine of all instances that are draining or forwarding.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::info;
-use vrrpd_model::config::{DrainScope, VrrpInstance};
+use tracing::{info, warn};
+use vrrpd_model::config::DrainScope;
 use vrrpd_model::units::Instant;
 
-use super::action::{ConnectionCount, DrainAction, DrainEvent, DrainTarget, NextHop};
+use super::action::{ConnectionCount, DrainAction, DrainEvent, KernelSupport, NextHop};
+use super::drain::{Drain, RESET_MARGIN};
+use super::forwarding::Forwarding;
+use super::settings::DrainSettings;
+use super::signal::{Signal, SignalKind};
 use super::status::{DrainStatus, SavedDrain};
+use super::warning::DrainWarning;
 use crate::engine::Action;
 use crate::vrrp::InstanceId;
 
-/// How long before the kernel removes a VIP from `lo` its connections are reset, which needs the address.
-const RESET_MARGIN: Duration = Duration::from_millis(250);
-/// How long after the successor's first advert new connections can still arrive here.
-const SETTLE_TIME: Duration = Duration::from_millis(500);
 /// For how long after an expected takeover its chains stay, because the rest of a sync group may be due later.
 const PREPARATION_MARGIN: Duration = Duration::from_secs(1);
 /// The pause between two counts of the connections is this multiple of their duration, because each visits every
 /// connection of the host.
 const PAUSE_PER_COUNT: u32 = 10;
 const MIN_PAUSE: Duration = Duration::from_millis(250);
-const MAX_PAUSE: Duration = Duration::from_secs(3);
+const MAX_PAUSE: Duration = Duration::from_millis(1500);
 
-/// What a drain needs from the configuration of its instance.
-#[derive(Clone, Debug)]
-pub(crate) struct DrainSettings {
-    id: InstanceId,
-    name: Arc<str>,
-    target: Arc<DrainTarget>,
-    time: Duration,
-}
-
-impl DrainSettings {
-    /// Returns `None` if the instance does not have `drain_connections`.
-    pub(crate) fn new(id: InstanceId, instance: &VrrpInstance, target: DrainTarget) -> Option<Self> {
-        let time = instance.drain_connections?;
-        Some(Self { id, name: instance.name.as_str().into(), target: Arc::new(target), time })
-    }
-
-    /// Returns the action that prepares the host for a takeover from a predecessor `at` that time.
-    pub(crate) fn prepare_takeover(&self, at: Instant) -> Action {
-        self.action(DrainAction::Prepare { target: self.target.clone(), until: at + PREPARATION_MARGIN })
-    }
-
-    fn action(&self, action: DrainAction) -> Action {
-        Action::Drain(self.id, action)
-    }
-}
-
-/// The instances that are draining or forwarding. Any other instance has no entry.
+/// The instances that are draining or forwarding. One that has just left MASTER may do both, because clients send it the
+/// segments of its own predecessor until they have moved to its successor.
 #[derive(Debug, Default)]
 pub(crate) struct Drains {
-    entries: BTreeMap<InstanceId, Entry>,
+    drains: BTreeMap<InstanceId, Drain>,
+    forwardings: BTreeMap<InstanceId, Forwarding>,
+    warnings: BTreeMap<InstanceId, ShownWarning>,
+    /// The instances that have given up their drain before the successor's first query, each with the time until which a
+    /// shutdown waits to answer it. The successor would otherwise forward for seconds.
+    unanswered: BTreeMap<InstanceId, Instant>,
     counting: Counting,
-    is_unsupported: bool,
+    support: KernelSupport,
     /// When a shutdown ends the remaining drains.
     stop_deadline: Option<Instant>,
 }
 
-#[derive(Debug)]
-struct Entry {
-    settings: DrainSettings,
-    /// When the kernel removes the VIPs from `lo`, or stops forwarding.
+/// A warning about the last move. The status shows it for as long as the drain could have lasted.
+#[derive(Clone, Copy, Debug)]
+struct ShownWarning {
+    warning: DrainWarning,
     until: Instant,
-    role: Role,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Role {
-    Draining {
-        successor: Successor,
-        connections: Option<u64>,
-        /// The forwarding of the former master, which continues until its clients have moved to the successor.
-        forwarding: Option<Forwarding>,
-    },
-    Forwarding(NextHop),
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Forwarding {
-    to: NextHop,
-    until: Instant,
-}
-
-impl Entry {
-    fn forwarding(&self) -> Option<Forwarding> {
-        match self.role {
-            Role::Draining { forwarding, .. } => forwarding,
-            Role::Forwarding(to) => Some(Forwarding { to, until: self.until }),
-        }
-    }
-
-    /// Returns when a draining instance stops forwarding, if that is known.
-    fn end_of_forwarding(&self) -> Option<Instant> {
-        match self.role {
-            Role::Draining { successor: Successor::SettledAt(at), forwarding: Some(_), .. } => Some(at),
-            Role::Draining { .. } | Role::Forwarding(_) => None,
-        }
-    }
-
-    fn drop_misdirected(&self) -> Action {
-        self.settings
-            .action(DrainAction::DropMisdirected { target: self.settings.target.clone(), until: self.until })
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Successor {
-    /// No other node has advertised. The drain ends at the given time unless one does.
-    AwaitedUntil(Instant),
-    /// Another node is MASTER, and receives all new connections from the given time.
-    SettledAt(Instant),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -127,13 +59,19 @@ enum Counting {
 
 /// Changes of an instance's VRRP state.
 impl Drains {
-    /// Whether `drain_connections` has any effect on this host.
-    pub(crate) fn is_supported(&self) -> bool {
-        !self.is_unsupported
+    fn is_supported(&self) -> bool {
+        self.support != KernelSupport::None
+    }
+
+    /// Returns the action that prepares the host for a takeover from a predecessor `at` that time.
+    pub(crate) fn prepare_takeover(&self, settings: &DrainSettings, at: Instant) -> Option<Action> {
+        let action =
+            DrainAction::Prepare { target: settings.target().clone(), until: at + PREPARATION_MARGIN };
+        self.is_supported().then(|| settings.action(action))
     }
 
     /// Handles an instance that has become MASTER. `predecessor` is the master that has resigned or was preempted.
-    /// Returns the actions that must follow the addition of the VIPs.
+    /// Without one, an earlier forwarding continues. Returns the actions that must follow the addition of the VIPs.
     pub(crate) fn take_over(
         &mut self,
         now: Instant,
@@ -141,23 +79,21 @@ impl Drains {
         predecessor: Option<IpAddr>,
         out: &mut Vec<Action>,
     ) -> Vec<Action> {
+        let id = settings.id();
+        self.warnings.remove(&id);
+        self.unanswered.remove(&id);
+
         let mut after_vips = Vec::new();
-        let before = self.entries.remove(&settings.id);
-        if let Some(Entry { settings, .. }) = &before {
-            info!(instance = %settings.name, "the drain has ended, because this node is MASTER again");
-            after_vips.push(settings.action(DrainAction::RemoveFromLoopback(settings.target.clone())));
+        let drain = self.drains.remove(&id);
+        if let Some(drain) = &drain {
+            info!(instance = %settings.name(), "the drain has ended, because this node is MASTER again");
+            drain.release(&mut after_vips);
         }
 
+        // Even a kernel without the rules resolves the predecessor, which can then be told not to drain.
         if let Some(predecessor) = predecessor {
-            let seconds = settings.time.as_secs();
-            info!(instance = %settings.name, "forwarding the TCP connections of {predecessor} for {seconds} s");
-            let until = now + settings.time;
-            self.forward(settings, NextHop::Address(predecessor), until, out);
-        } else if let Some(Forwarding { to, until }) = before.as_ref().and_then(Entry::forwarding) {
-            // No other node has taken over, so an earlier predecessor may still be draining.
-            self.forward(settings, to, until, out);
-        } else if before.is_some() {
-            out.push(settings.action(DrainAction::RemoveRules));
+            let (to, until) = (NextHop::Address(predecessor), now + settings.time());
+            self.forwardings.insert(id, Forwarding::begin(now, settings, to, until, drain.is_some(), out));
         }
         after_vips
     }
@@ -171,33 +107,37 @@ impl Drains {
         successor_timeout: Option<Duration>,
         out: &mut Vec<Action>,
     ) -> Vec<Action> {
-        let until = (now + settings.time).min(self.stop_deadline.unwrap_or(Instant::MAX));
+        let until = (now + settings.time()).min(self.stop_deadline.unwrap_or(Instant::MAX));
         if until <= now + RESET_MARGIN {
             return self.reset(&settings, out);
         }
+        if !self.is_supported() {
+            self.warn(&settings, DrainWarning::Unavailable, until);
+            return Vec::new();
+        }
 
         let seconds = until.since(now).as_secs_f64().round();
-        info!(instance = %settings.name, "draining TCP connections for at most {seconds} s");
-        let successor = match successor_timeout {
-            Some(timeout) => Successor::AwaitedUntil(now + timeout),
-            None => Successor::SettledAt(now + SETTLE_TIME),
-        };
-        self.keep(now, settings, successor, until, out);
+        info!(instance = %settings.name(), "draining TCP connections for at most {seconds} s");
+        self.add_drain(now, Drain::begin(now, settings, until, successor_timeout, out));
         Vec::new()
     }
 
-    /// Resets the connections of an instance that is about to remove its VIPs. Its successor may forward their segments
-    /// instead of refusing them. Returns the actions that must follow the removal.
+    /// Resets the connections of an instance that is about to remove its VIPs without a drain, which frees the clients
+    /// that only wait for a reply. Returns the actions that must follow the removal.
     pub(crate) fn reset(&mut self, settings: &DrainSettings, out: &mut Vec<Action>) -> Vec<Action> {
-        out.push(settings.action(DrainAction::Reset(settings.target.clone())));
+        if self.is_supported() {
+            out.push(settings.action(DrainAction::Reset(settings.target().clone())));
+        }
         let mut after_removal = Vec::new();
-        self.cancel(settings.id, &mut after_removal);
+        self.stop_forwarding(settings.id(), "this node has left MASTER", &mut after_removal);
         after_removal
     }
 
-    /// Ends an instance's drain or forwarding, if it has one, because it no longer has the keyword.
+    /// Ends an instance's drain and forwarding, because it no longer has the keyword.
     pub(crate) fn cancel(&mut self, id: InstanceId, out: &mut Vec<Action>) {
-        self.end(id, "the configuration has changed", out);
+        let why = "the configuration has changed";
+        self.stop_forwarding(id, why, out);
+        self.end_drain(id, why, out);
     }
 
     /// Continues what a previous VRRP process was doing for an instance.
@@ -211,210 +151,322 @@ impl Drains {
     ) {
         // Only a master forwards, and only another instance drains.
         let fits = |saved: &&SavedDrain| saved.forwards_to.is_some() == is_master;
-        let Some(saved) = saved.iter().filter(fits).find(|saved| settings.target.vips().contains(&saved.vip))
+        let Some(saved) =
+            saved.iter().filter(fits).find(|saved| settings.target().vips().contains(&saved.vip))
         else {
             return;
         };
 
         if let Some(mac) = saved.forwards_to {
-            self.forward(settings, NextHop::Installed(mac), saved.until, out);
+            let id = settings.id();
+            let forwarding =
+                Forwarding::begin(now, settings, NextHop::Installed(mac), saved.until, false, out);
+            self.forwardings.insert(id, forwarding);
         } else {
-            info!(instance = %settings.name, "continuing the drain of the previous VRRP process");
-            self.keep(now, settings, Successor::SettledAt(now), saved.until, out);
-        }
-    }
-
-    fn forward(&mut self, settings: DrainSettings, to: NextHop, until: Instant, out: &mut Vec<Action>) {
-        out.push(settings.action(DrainAction::Forward { target: settings.target.clone(), to, until }));
-        self.entries.insert(settings.id, Entry { settings, until, role: Role::Forwarding(to) });
-    }
-
-    fn keep(
-        &mut self,
-        now: Instant,
-        settings: DrainSettings,
-        successor: Successor,
-        until: Instant,
-        out: &mut Vec<Action>,
-    ) {
-        out.push(settings.action(DrainAction::Keep { target: settings.target.clone(), until }));
-        let forwarding = self.entries.get(&settings.id).and_then(Entry::forwarding);
-        let entry =
-            Entry { settings, until, role: Role::Draining { successor, connections: None, forwarding } };
-        if matches!(successor, Successor::SettledAt(_)) {
-            out.push(entry.drop_misdirected());
-        }
-
-        self.entries.insert(entry.settings.id, entry);
-        if matches!(self.counting, Counting::Idle) {
-            self.counting = Counting::DueAt(now);
-        }
-    }
-
-    /// Ends an instance's forwarding, or ends its drain and resets the remaining connections. `why` is for the log.
-    fn end(&mut self, id: InstanceId, why: &str, out: &mut Vec<Action>) {
-        let Some(Entry { settings, role, .. }) = self.entries.remove(&id) else { return };
-        if matches!(role, Role::Draining { .. }) {
-            info!(instance = %settings.name, "the drain has ended, because {why}");
-            // Even after a count of 0, a client with an outdated neighbor cache may have connected.
-            out.push(settings.action(DrainAction::Reset(settings.target.clone())));
-            out.push(settings.action(DrainAction::RemoveFromLoopback(settings.target.clone())));
-        }
-        out.push(settings.action(DrainAction::RemoveRules));
-    }
-}
-
-/// Adverts, timers and results.
-impl Drains {
-    pub(crate) fn awaits_successor(&self, id: InstanceId) -> bool {
-        let role = self.entries.get(&id).map(|entry| entry.role);
-        matches!(role, Some(Role::Draining { successor: Successor::AwaitedUntil(_), .. }))
-    }
-
-    /// Records the first advert of another master.
-    pub(crate) fn record_successor(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
-        if let Some(entry) = self.entries.get_mut(&id)
-            && let Role::Draining { successor, .. } = &mut entry.role
-        {
-            *successor = Successor::SettledAt(now + SETTLE_TIME);
-            out.push(entry.drop_misdirected());
+            info!(instance = %settings.name(), "continuing the drain of the previous VRRP process");
+            self.add_drain(now, Drain::begin(now, settings, saved.until, None, out));
         }
     }
 
     /// Limits the present and future drains to the time for which a shutdown waits.
     pub(crate) fn begin_stop(&mut self, now: Instant) {
-        self.stop_deadline.get_or_insert(now + DrainScope::MAX_WAIT_AT_STOP);
+        self.limit_to(now, self.stop_deadline.unwrap_or(now + DrainScope::MAX_WAIT_AT_STOP));
     }
 
-    pub(crate) fn handle(&mut self, now: Instant, event: DrainEvent, out: &mut Vec<Action>) {
-        match event {
-            DrainEvent::Supported(is_supported) => self.is_unsupported = !is_supported,
-            DrainEvent::Counted(counts) => self.record_counts(now, &counts, out),
-            DrainEvent::Failed { instance, until } => {
-                if self.entries.get(&instance).is_some_and(|entry| entry.until == until) {
-                    self.end(instance, "the VIPs cannot be kept on `lo`", out);
-                }
-            }
-            DrainEvent::Abort => {
-                self.stop_deadline = Some(now);
-                self.due(now, out);
-            }
+    fn limit_to(&mut self, now: Instant, stop_deadline: Instant) {
+        self.stop_deadline = Some(stop_deadline);
+        for drain in self.drains.values_mut() {
+            drain.begin_stop(now, stop_deadline);
         }
     }
 
-    fn record_counts(&mut self, now: Instant, counts: &[ConnectionCount], out: &mut Vec<Action>) {
+    fn add_drain(&mut self, now: Instant, mut drain: Drain) {
+        if let Some(deadline) = self.stop_deadline {
+            drain.begin_stop(now, deadline);
+        }
+        self.drains.insert(drain.settings().id(), drain);
+        if !matches!(self.counting, Counting::RunningSince(_)) {
+            self.counting = Counting::DueAt(now);
+        }
+    }
+
+    /// Ends a drain, and resets the remaining connections. Even after a count of 0, a client with an outdated neighbor
+    /// cache may have connected. `why` is for the log.
+    fn end_drain(&mut self, id: InstanceId, why: &str, out: &mut Vec<Action>) {
+        let Some(drain) = self.drains.remove(&id) else { return };
+        info!(instance = %drain.settings().name(), "the drain has ended, because {why}");
+        self.stop_forwarding(id, "this node has left MASTER", out);
+        drain.end(true, out);
+    }
+
+    /// Ends a drain that would be useless or harmful, and leaves its connections as they would be without the keyword.
+    fn give_up(&mut self, id: InstanceId, warning: DrainWarning, out: &mut Vec<Action>) {
+        let Some(drain) = self.drains.remove(&id) else { return };
+        self.warn(drain.settings(), warning, drain.until());
+        if let Some(deadline) = drain.first_query_deadline() {
+            self.unanswered.insert(id, deadline);
+        }
+
+        self.stop_forwarding(id, "this node has left MASTER", out);
+        let resets = drain.settings().has_reset_connections();
+        drain.end(resets, out);
+    }
+
+    fn warn(&mut self, settings: &DrainSettings, warning: DrainWarning, until: Instant) {
+        warn!(instance = %settings.name(), "{warning}");
+        self.warnings.insert(settings.id(), ShownWarning { warning, until });
+    }
+
+    fn stop_forwarding(&mut self, id: InstanceId, why: &str, out: &mut Vec<Action>) {
+        if let Some(forwarding) = self.forwardings.remove(&id) {
+            forwarding.end(why, out);
+        }
+    }
+}
+
+/// Adverts and signals.
+impl Drains {
+    /// Whether the adverts for an instance must be passed to [`Self::record_master`] and [`Self::record_resignation`].
+    pub(crate) fn needs_adverts(&self, id: InstanceId) -> bool {
+        self.drains.get(&id).is_some_and(Drain::needs_adverts)
+    }
+
+    /// Records the advert of another master, whose next one is due within `master_down_interval`.
+    pub(crate) fn record_master(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        master_down_interval: Duration,
+        out: &mut Vec<Action>,
+    ) {
+        if let Some(drain) = self.drains.get_mut(&id) {
+            drain.record_master(now, master_down_interval, out);
+        }
+    }
+
+    pub(crate) fn record_resignation(&mut self, now: Instant, id: InstanceId) {
+        if let Some(drain) = self.drains.get_mut(&id) {
+            drain.record_resignation(now);
+        }
+    }
+
+    /// Handles a signal for an instance. Returns the answer, if it needs one.
+    pub(crate) fn receive(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        is_master: bool,
+        signal: Signal,
+        out: &mut Vec<Action>,
+    ) -> Option<SignalKind> {
+        match signal.kind {
+            // A master may be about to yield. If it has taken the VIPs back instead, its connections still need the
+            // forwarding until all clients have moved.
+            SignalKind::Query { .. } if is_master => {}
+            SignalKind::Query { .. } => return Some(self.answer_query(now, id, signal, out)),
+            SignalKind::CannotForward => {
+                self.give_up(id, DrainWarning::SuccessorCannotForward, out);
+                self.unanswered.remove(&id);
+            }
+            SignalKind::Draining | SignalKind::NotDraining => self.record_answer(now, id, signal, out),
+        }
+        None
+    }
+
+    fn answer_query(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        query: Signal,
+        out: &mut Vec<Action>,
+    ) -> SignalKind {
+        self.unanswered.remove(&id);
+        if let Some(drain) = self.drains.get_mut(&id) {
+            drain.record_query(now, query, out);
+            self.review(now, id, out);
+        }
+        if self.drains.contains_key(&id) { SignalKind::Draining } else { SignalKind::NotDraining }
+    }
+
+    fn record_answer(&mut self, now: Instant, id: InstanceId, answer: Signal, out: &mut Vec<Action>) {
+        let Some(forwarding) = self.forwardings.get_mut(&id) else { return };
+        if !forwarding.accepts(&answer) {
+            return;
+        }
+        if answer.kind == SignalKind::Draining {
+            forwarding.confirm(now);
+        } else {
+            self.stop_forwarding(id, "the previous master is not draining", out);
+        }
+    }
+
+    /// Gives a drain up, or warns about it, if what is now known requires that.
+    fn review(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
+        let Some(drain) = self.drains.get(&id) else { return };
+        let shown = self.warning(id);
+        match drain.warning(now, self.support == KernelSupport::Full) {
+            Some(warning) if !warning.is_partial() => self.give_up(id, warning, out),
+            Some(warning) if shown.is_none() => self.warn(&drain.settings().clone(), warning, drain.until()),
+            None if shown == Some(DrainWarning::Unconfirmed) && drain.first_query_deadline().is_none() => {
+                self.warnings.remove(&id);
+            }
+            Some(_) | None => {}
+        }
+    }
+}
+
+/// Results and timers.
+impl Drains {
+    /// Handles any event but [`DrainEvent::Signal`], whose instance the caller must find for [`Self::receive`].
+    pub(crate) fn handle(&mut self, now: Instant, event: DrainEvent, out: &mut Vec<Action>) {
+        match event {
+            DrainEvent::Supported(support) => self.support = support,
+            DrainEvent::Counted(counts) => self.record_counts(now, counts, out),
+            DrainEvent::Forwarding { instance, until, to } => {
+                if let Some(forwarding) =
+                    self.forwardings.get_mut(&instance).filter(|one| one.until() == until)
+                {
+                    forwarding.record_rules(now, to);
+                    forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
+                }
+            }
+            DrainEvent::NotForwarding { instance, until, to } => {
+                if self.forwardings.get(&instance).is_some_and(|forwarding| forwarding.until() == until)
+                    && let Some(forwarding) = self.forwardings.remove(&instance)
+                {
+                    forwarding.fail(to, out);
+                }
+            }
+            DrainEvent::NotKept { instance, until } => {
+                if self.drains.get(&instance).is_some_and(|drain| drain.until() == until) {
+                    self.give_up(instance, DrainWarning::Rejected, out);
+                }
+            }
+            DrainEvent::SuccessorLacksKeyword(vips) => {
+                for id in self.draining_instances_with(&vips) {
+                    self.give_up(id, DrainWarning::SuccessorLacksKeyword, out);
+                }
+            }
+            DrainEvent::Abort => {
+                self.limit_to(now, now);
+                self.unanswered.clear();
+                self.due(now, out);
+            }
+            DrainEvent::Signal(..) => {}
+        }
+    }
+
+    fn record_counts(&mut self, now: Instant, counts: Vec<ConnectionCount>, out: &mut Vec<Action>) {
         let Counting::RunningSince(started) = self.counting else { return };
         self.counting =
             Counting::DueAt(now + (now.since(started) * PAUSE_PER_COUNT).clamp(MIN_PAUSE, MAX_PAUSE));
 
         for count in counts {
-            let Some(entry) = self.entries.get_mut(&count.instance) else { continue };
-            let Role::Draining { successor, connections, .. } = &mut entry.role else { continue };
-            *connections = Some(count.connections);
-            if count.connections == 0 && matches!(*successor, Successor::SettledAt(at) if at <= started) {
-                self.end(count.instance, "no connection is left", out);
+            let id = count.instance;
+            let Some(drain) = self.drains.get_mut(&id) else { continue };
+            let is_complete = drain.record_count(started, count);
+            self.review(now, id, out);
+            if is_complete {
+                self.end_drain(id, "no connection is left", out);
             }
         }
     }
 
     /// Returns when to call [`Self::due`]; `None` means never.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let count = if let Counting::DueAt(at) = self.counting { Some(at) } else { None };
-        let end = self.entries.values().map(|entry| self.limit(entry).at).min();
-        let end_of_forwarding = self.entries.values().filter_map(Entry::end_of_forwarding).min();
-        Instant::earliest(&[count, end, end_of_forwarding])
+        Instant::earliest(&[
+            if let Counting::DueAt(at) = self.counting { Some(at) } else { None },
+            self.drains.values().map(|drain| drain.limit().at).min(),
+            self.forwardings.values().map(Forwarding::deadline).min(),
+            self.forwardings.keys().filter_map(|id| self.settled_at(*id)).min(),
+            self.warnings.values().map(|shown| shown.until).min(),
+            self.unanswered.values().copied().min(),
+        ])
     }
 
     pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.end_expired(now, out);
-        self.stop_forwarding(now, out);
+        self.end_expired_drains(now, out);
+        self.end_expired_forwardings(now, out);
+        for forwarding in self.forwardings.values_mut() {
+            forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
+        }
+        self.warnings.retain(|_, shown| now < shown.until);
+        self.unanswered.retain(|_, until| now < *until);
         self.count_if_due(now, out);
     }
 
-    fn end_expired(&mut self, now: Instant, out: &mut Vec<Action>) {
+    fn end_expired_drains(&mut self, now: Instant, out: &mut Vec<Action>) {
         let mut expired = Vec::new();
-        for (id, entry) in &self.entries {
-            let limit = self.limit(entry);
+        for (id, drain) in &self.drains {
+            let limit = drain.limit();
             if limit.at <= now {
                 expired.push((*id, limit.why));
             }
         }
         for (id, why) in expired {
-            self.end(id, why, out);
+            self.end_drain(id, why, out);
         }
     }
 
-    fn stop_forwarding(&mut self, now: Instant, out: &mut Vec<Action>) {
-        for entry in self.entries.values_mut() {
-            if entry.end_of_forwarding().is_some_and(|at| at <= now)
-                && let Role::Draining { forwarding, .. } = &mut entry.role
-            {
-                *forwarding = None;
-                out.push(entry.settings.action(DrainAction::StopForwarding));
+    fn end_expired_forwardings(&mut self, now: Instant, out: &mut Vec<Action>) {
+        let mut expired = Vec::new();
+        for (id, forwarding) in &self.forwardings {
+            if let Some(why) = forwarding.expiry(now) {
+                expired.push((*id, why));
+            } else if self.settled_at(*id).is_some_and(|at| at <= now) {
+                expired.push((*id, "another node is MASTER"));
             }
+        }
+        for (id, why) in expired {
+            self.stop_forwarding(id, why, out);
         }
     }
 
     fn count_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
         if matches!(self.counting, Counting::DueAt(at) if at <= now) {
-            let targets: Vec<_> = self.draining().map(|one| (one.id, one.target.clone())).collect();
-            if targets.is_empty() {
+            if self.drains.is_empty() {
                 self.counting = Counting::Idle;
             } else {
                 self.counting = Counting::RunningSince(now);
-                out.push(Action::CountConnections(targets));
+                out.push(Action::CountConnections(self.drains.values().map(Drain::count_target).collect()));
             }
         }
     }
-
-    /// Returns when and why an entry ends at the latest.
-    fn limit(&self, entry: &Entry) -> Limit {
-        let mut limit = Limit { at: entry.until, why: "the time is up" };
-        let Role::Draining { successor, .. } = entry.role else { return limit };
-
-        if let Some(at) = self.stop_deadline.filter(|at| *at <= limit.at) {
-            limit = Limit { at, why: "the daemon is stopping" };
-        }
-        limit.at = limit.at - RESET_MARGIN;
-        match successor {
-            Successor::AwaitedUntil(at) if at < limit.at => Limit { at, why: "no other node took over" },
-            Successor::AwaitedUntil(_) | Successor::SettledAt(_) => limit,
-        }
-    }
-}
-
-struct Limit {
-    at: Instant,
-    why: &'static str,
 }
 
 /// Queries.
 impl Drains {
-    fn draining(&self) -> impl Iterator<Item = &DrainSettings> {
-        let draining = self.entries.values().filter(|entry| matches!(entry.role, Role::Draining { .. }));
-        draining.map(|entry| &entry.settings)
+    fn settled_at(&self, id: InstanceId) -> Option<Instant> {
+        self.drains.get(&id)?.settled_at()
     }
 
-    /// Returns the VIPs that are on `lo` for a drain.
+    fn draining_instances_with(&self, vips: &[IpAddr]) -> Vec<InstanceId> {
+        let mut ids = Vec::new();
+        for (id, drain) in &self.drains {
+            if drain.settings().target().vips().iter().any(|vip| vips.contains(vip)) {
+                ids.push(*id);
+            }
+        }
+        ids
+    }
+
     pub(crate) fn draining_vips(&self) -> impl Iterator<Item = IpAddr> {
-        self.draining().flat_map(|settings| settings.target.vips()).copied()
+        self.drains.values().flat_map(|drain| drain.settings().target().vips()).copied()
     }
 
-    pub(crate) fn has_entry(&self, id: InstanceId) -> bool {
-        self.entries.contains_key(&id)
+    /// Whether a shutdown must still wait.
+    pub(crate) fn delays_stop(&self) -> bool {
+        !self.drains.is_empty() || !self.unanswered.is_empty()
     }
 
     pub(crate) fn status(&self, id: InstanceId) -> Option<DrainStatus> {
-        let entry = self.entries.get(&id)?;
-        let until = entry.until;
-        Some(match entry.role {
-            Role::Draining { connections, .. } => {
-                DrainStatus::Draining { until: until.min(self.stop_deadline.unwrap_or(until)), connections }
-            }
-            Role::Forwarding(NextHop::Address(address)) => {
-                DrainStatus::Forwarding { until, predecessor: Some(address) }
-            }
-            Role::Forwarding(NextHop::Installed(_)) => DrainStatus::Forwarding { until, predecessor: None },
-        })
+        match self.drains.get(&id) {
+            Some(drain) => Some(drain.status()),
+            None => self.forwardings.get(&id).map(Forwarding::status),
+        }
+    }
+
+    pub(crate) fn warning(&self, id: InstanceId) -> Option<DrainWarning> {
+        self.warnings.get(&id).map(|shown| shown.warning)
     }
 }

@@ -1,15 +1,25 @@
 //! `drain_connections`: the TCP connections that outlast a planned move of the VIPs.
 //!
-//! The old master *drains*: it keeps the VIPs on `lo` until its last connection has closed. The new master *forwards*
-//! the segments of the connections that it does not have to that predecessor. The nodes exchange no message for this.
-//! Each derives its part from the adverts.
+//! The old master *drains*: it is an ordinary backup, but still accepts the segments that arrive for the VIPs, until its
+//! last connection has closed. The new master *forwards* the segments of the connections that it does not have to that
+//! predecessor. It begins when it takes over, and continues only while the predecessor confirms its drain by a [`Signal`].
 
 mod action;
 mod departure;
+mod drain;
 mod drains;
+mod forwarding;
+mod settings;
+mod signal;
 mod status;
+mod target;
+mod warning;
 
-pub use action::{ConnectionCount, DrainAction, DrainEvent, DrainTarget, NextHop};
+pub use action::{ConnectionCount, CountTarget, DrainAction, DrainEvent, KernelSupport, NextHop};
 pub(crate) use departure::{Departure, Tenure};
-pub(crate) use drains::{DrainSettings, Drains};
+pub(crate) use drains::Drains;
+pub(crate) use settings::DrainSettings;
+pub use signal::{OutgoingSignal, Signal, SignalKind};
 pub use status::{DrainStatus, SavedDrain};
+pub use target::DrainTarget;
+pub use warning::DrainWarning;

@@ -27,6 +27,6 @@ pub enum DrainStatus {
 pub struct SavedDrain {
     pub vip: IpAddr,
     pub until: Instant,
-    /// The predecessor's MAC address; `None` if the VIP is on `lo`.
+    /// The predecessor's MAC address; `None` if the VIP was being drained.
     pub forwards_to: Option<MacAddr>,
 }

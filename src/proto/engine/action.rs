@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{OwnInterface, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, Instant};
 
-use crate::drain::{DrainAction, DrainTarget};
+use crate::drain::{CountTarget, DrainAction};
 use crate::takeover::coordinator::EtcdQuery;
 use crate::takeover::{fence, services as takeover};
 use crate::track::{SavedCheck, ScriptAction};
@@ -36,8 +36,9 @@ pub enum Action {
     Vrrp(InstanceId, vrrp::Action),
     /// An action of `drain_connections` for a VRRP instance.
     Drain(InstanceId, DrainAction),
-    /// Count the connections of the draining instances. The result comes back as [`super::Event::Drain`].
-    CountConnections(Vec<(InstanceId, Arc<DrainTarget>)>),
+    /// Count the connections of the draining instances, after the queued actions. The result comes back as
+    /// [`super::Event::Drain`].
+    CountConnections(Vec<CountTarget>),
     /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.
     AddStatics(HeldResources),
     /// Remove the given static rules and routes, then the addresses. A missing entry is not an error.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, Instant};
 
@@ -16,7 +15,7 @@ use super::assessor::Assessor;
 use super::causes::Causes;
 use super::claims;
 use super::commands::CommandEffect;
-use super::drain_transitions::{DrainTransition, UnitHealth, drain_settings};
+use super::drain_transitions::{self, DrainTransition, UnitHealth, drain_settings};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::host::HostState;
@@ -30,7 +29,7 @@ use super::reload::ReloadStep;
 use super::taps;
 use super::tracking::Tracking;
 use super::vmac_wait::VmacWait;
-use crate::drain::{Drains, SavedDrain};
+use crate::drain::{DrainEvent, Drains, SavedDrain};
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
@@ -48,7 +47,6 @@ type Transition = fn(&mut Election, Instant, &mut dyn Effects);
 pub(super) struct Environment<'a> {
     pub(super) now: Instant,
     pub(super) model: &'a Model,
-    pub(super) virtual_services: &'a [Service],
     pub(super) index: &'a Index,
     pub(super) host: &'a mut HostState,
     pub(super) tracking: &'a Tracking,
@@ -390,10 +388,10 @@ impl Elections {
         let Ok(vrid) = vrid(datagram.payload) else { return true };
         let recipient = self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces());
         if let Recipient::Slot(slot) = recipient
-            && self.drains.awaits_successor(self.instances.id(slot))
-            && self.instances[slot].is_advert_of_master(now, datagram)
+            && self.drains.needs_adverts(self.instances.id(slot))
         {
-            self.drains.record_successor(now, self.instances.id(slot), cx.out);
+            let id = self.instances.id(slot);
+            drain_transitions::receive_advert(id, &self.instances[slot], datagram, &mut self.drains, cx);
             self.is_timer_only = false;
         }
 
@@ -427,6 +425,14 @@ impl Elections {
             }
         }
         self.is_timer_only
+    }
+
+    pub(super) fn handle_drain_event(&mut self, event: DrainEvent, cx: &mut Environment<'_>) {
+        if let DrainEvent::Signal(interface, signal) = event {
+            drain_transitions::receive_signal(interface, signal, &self.instances, &mut self.drains, cx);
+        } else {
+            self.drains.handle(cx.now, event, cx.out);
+        }
     }
 
     /// Passes an advert that was captured ahead of the firewall to its master.
@@ -807,7 +813,7 @@ impl Elections {
             return;
         }
         for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
-            if let Some(settings) = drain_settings(id, instance, &self.drains, cx) {
+            if let Some(settings) = drain_settings(id, instance, cx) {
                 self.drains.resume(cx.now, settings, instance.is_master(), saved, cx.out);
             }
         }
@@ -838,8 +844,7 @@ impl Elections {
         match step {
             ReloadStep::Stop(removed) => {
                 let Removed { id, mut instance, listen } = *removed;
-                let settings =
-                    drain_settings(id, &instance, &self.drains, cx).filter(|_| instance.is_master());
+                let settings = drain_settings(id, &instance, cx).filter(|_| instance.is_master());
                 instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
                 let mut after_vips = settings.map(|one| self.drains.reset(&one, cx.out)).unwrap_or_default();
                 self.forward_actions(id, cx);
@@ -911,8 +916,7 @@ impl Elections {
         let path = conditions.path.clone();
         self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
         let id = self.instances.id(slot);
-        if self.drains.has_entry(id) && drain_settings(id, &self.instances[slot], &self.drains, cx).is_none()
-        {
+        if self.drains.status(id).is_some() && drain_settings(id, &self.instances[slot], cx).is_none() {
             self.drains.cancel(id, cx.out);
         }
         // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
@@ -955,7 +959,7 @@ impl Elections {
     /// Whether the shutdown waits for no more successors and drains.
     pub(super) fn has_stopped(&self) -> bool {
         self.vmac_wait.deadline().is_none()
-            && self.drains.draining_vips().next().is_none()
+            && !self.drains.delays_stop()
             && !self.instances.iter().any(Instance::is_master)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{debug, info, warn};
-use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::config::virtual_server::{BalancedTraffic, VirtualService};
 use vrrpd_model::config::{Model, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit};
 
@@ -60,7 +60,7 @@ pub struct Engine {
     host: HostState,
     tracking: Tracking,
     /// The IPVS services that the checker process manages; see [`Self::set_virtual_services`].
-    virtual_services: Vec<Service>,
+    virtual_services: Vec<VirtualService>,
     /// The end of `vrrp_startup_delay`.
     quiet_until: Instant,
     /// The Unix time that corresponds to [`Instant::ZERO`] of the monotonic clock.
@@ -100,7 +100,7 @@ impl Engine {
 
     /// Sets the IPVS services of the virtual servers, which are not in the model because the checker process
     /// manages them. Must precede [`Event::Start`] and each [`Event::Reload`].
-    pub fn set_virtual_services(&mut self, services: Vec<Service>) {
+    pub fn set_virtual_services(&mut self, services: Vec<VirtualService>) {
         self.virtual_services = services;
         self.index.set_virtual_servers(&self.model, &self.virtual_services);
     }
@@ -147,9 +147,9 @@ impl Engine {
         &self.model
     }
 
-    /// Returns the IPVS services that [`Self::set_virtual_services`] has set.
-    pub fn virtual_services(&self) -> &[Service] {
-        &self.virtual_services
+    /// Returns the packets that the virtual servers receive, including those of [`Self::set_virtual_services`].
+    pub fn balanced_traffic(&self) -> &BalancedTraffic {
+        self.index.balanced_traffic()
     }
 
     /// Returns the instances in configuration order.
@@ -328,7 +328,7 @@ impl Engine {
                 self.host.set_balancer(status);
                 self.reassess_all(now, self.elections.instances().slots(), out);
             }
-            Event::Drain(event) => self.elections.drains_mut().handle(now, event, out),
+            Event::Drain(event) => self.with_elections(now, out, |all, cx| all.handle_drain_event(event, cx)),
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, command, out),
             Event::ClearCounters => {
@@ -405,10 +405,8 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Elections, &mut Environment<'_>) -> T,
     ) -> T {
-        let Self { elections, model, virtual_services, index, host, tracking, operator, takeovers, .. } =
-            self;
-        let mut cx =
-            Environment { now, model, virtual_services, index, host, tracking, operator, takeovers, out };
+        let Self { elections, model, index, host, tracking, operator, takeovers, .. } = self;
+        let mut cx = Environment { now, model, index, host, tracking, operator, takeovers, out };
         act(elections, &mut cx)
     }
 
@@ -580,7 +578,7 @@ impl Engine {
                 self.finish_stop(out);
             }
             Event::Drain(event) => {
-                self.elections.drains_mut().handle(now, event, out);
+                self.with_elections(now, out, |all, cx| all.handle_drain_event(event, cx));
                 self.finish_stop(out);
             }
             _ => {}

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_model::config::virtual_server::{GroupEntry, Service};
+use vrrpd_model::config::virtual_server::{BalancedTraffic, VirtualService};
 use vrrpd_model::config::{Model, Route, VrrpInstance};
 use vrrpd_model::units::{IfName, Vrid};
 
@@ -20,14 +20,13 @@ pub(super) struct Index {
     vips: FxHashMap<IpAddr, Slot>,
     /// The addresses of virtual servers.
     balanced: FxHashSet<IpAddr>,
-    /// Whether a virtual server matches packets by firewall mark, and so may receive traffic for any VIP.
-    has_fwmark_server: bool,
+    traffic: BalancedTraffic,
     /// The interfaces that static addresses and routes name.
     static_devices: FxHashSet<IfName>,
 }
 
 impl Index {
-    pub(super) fn new(model: &Model, services: &[Service]) -> Self {
+    pub(super) fn new(model: &Model, services: &[VirtualService]) -> Self {
         let mut index = Self::default();
         index.vips.reserve(model.instances.len());
         for (slot, settings) in Slot::enumerate(&model.instances) {
@@ -61,27 +60,20 @@ impl Index {
     }
 
     /// Records which IP addresses are load-balanced, from the configured virtual servers and the additional `services`.
-    pub(super) fn set_virtual_servers(&mut self, model: &Model, services: &[Service]) {
+    pub(super) fn set_virtual_servers(&mut self, model: &Model, services: &[VirtualService]) {
+        self.traffic = model.balanced_traffic(services);
         self.balanced.clear();
-        self.has_fwmark_server = false;
-        for service in model.virtual_servers.iter().map(|server| &server.service).chain(services) {
-            match service {
-                Service::Address { address, .. } => drop(self.balanced.insert(*address)),
-                Service::Fwmark(_) => self.has_fwmark_server = true,
-                Service::Group(name) => {
-                    let group = model.virtual_server_groups.iter().find(|group| group.name == *name);
-                    for entry in group.into_iter().flat_map(|group| &group.entries) {
-                        match entry {
-                            GroupEntry::Range { first, last, .. } => {
-                                self.balanced
-                                    .extend(self.vips.keys().filter(|vip| (first..=last).contains(vip)));
-                            }
-                            GroupEntry::Fwmark { .. } => self.has_fwmark_server = true,
-                        }
-                    }
-                }
+        for range in self.traffic.addresses() {
+            if range.start() == range.end() {
+                self.balanced.insert(*range.start());
+            } else {
+                self.balanced.extend(self.vips.keys().filter(|vip| range.contains(*vip)));
             }
         }
+    }
+
+    pub(super) fn balanced_traffic(&self) -> &BalancedTraffic {
+        &self.traffic
     }
 
     #[inline]
@@ -115,7 +107,7 @@ impl Index {
 
     /// Whether the VIPs of an instance may receive traffic for a virtual server.
     pub(super) fn is_balanced(&self, settings: &VrrpInstance) -> bool {
-        self.has_fwmark_server || self.balanced_vips(settings).next().is_some()
+        self.traffic.has_fwmark() || self.balanced_vips(settings).next().is_some()
     }
 
     /// Returns the VIPs of an instance that are the address of a virtual server.

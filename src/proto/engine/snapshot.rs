@@ -13,7 +13,7 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 use super::assess::Tracked;
 use super::commands::AdminOverride;
 use super::takeover_status::TakeoverStatus;
-use crate::drain::DrainStatus;
+use crate::drain::{DrainStatus, DrainWarning};
 use crate::takeover::coordinator::TakeoverEntry;
 use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
@@ -108,6 +108,8 @@ pub struct InstanceStatus {
     pub client_probe: Option<Box<ClientProbeStatus>>,
     /// Set while the instance drains or forwards TCP connections.
     pub drain: Option<Box<DrainStatus>>,
+    /// Why connections break in the last move, although the instance has `drain_connections`.
+    pub drain_warning: Option<Box<DrainWarning>>,
 }
 
 impl Deref for InstanceSnapshot {
@@ -152,6 +154,7 @@ impl InstanceStatus {
             group_master: None,
             client_probe: None,
             drain: None,
+            drain_warning: None,
         }
     }
 

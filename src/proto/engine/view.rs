@@ -232,7 +232,9 @@ impl<'a> EngineView<'a> {
             self.operator.admin().get(id),
         );
         let penalties = self.impairments.penalties(id).cloned().collect();
-        InstanceStatus { penalties, drain: self.drains.status(id).map(Box::new), ..status }
+        let drain = self.drains.status(id).map(Box::new);
+        let drain_warning = self.drains.warning(id).map(Box::new);
+        InstanceStatus { penalties, drain, drain_warning, ..status }
     }
 
     /// Returns the name and last known state of every service.

@@ -33,7 +33,7 @@ use super::state::{AdminState, Peer, ResumeState, State};
 use super::switchover_role::SwitchoverRole;
 use super::timing::min_peer_timeout;
 use super::vips::{Vips, remove_resources};
-use crate::packet::Datagram;
+use crate::packet::{Datagram, ReceivedAdvert};
 
 /// The protocol state of one `vrrp_instance`.
 #[derive(Debug)]
@@ -434,8 +434,12 @@ impl Instance {
 
     /// Whether a packet is a valid advert of another master. Unlike [`Self::receive`], this works after a stop.
     pub fn is_advert_of_master(&self, now: Instant, datagram: &Datagram<'_>) -> bool {
-        let advert = self.codec.inspect(now, &self.election, datagram);
-        matches!(advert, Ok(Some(advert)) if advert.priority != WirePriority::Release)
+        self.inspect_advert(now, datagram).is_some_and(|advert| advert.priority != WirePriority::Release)
+    }
+
+    /// Returns the advert in `datagram` if it is valid for this instance, without handling it.
+    pub fn inspect_advert<'a>(&self, now: Instant, datagram: &Datagram<'a>) -> Option<ReceivedAdvert<'a>> {
+        self.codec.inspect(now, &self.election, datagram).ok().flatten()
     }
 
     /// The fast path of a backup: handles an advert that equals the previous advert. Returns `false`, and

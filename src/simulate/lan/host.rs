@@ -9,7 +9,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Model, OwnInterface, OwnKind, Prefix, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
-use vrrpd_proto::drain::ConnectionCount;
+use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{
     AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Listen, ListenTo, OperatorReply,
     Resume, ScriptId, Unmanaged,
@@ -83,8 +83,8 @@ pub(super) enum Input {
     CheckEnded(u32, ScriptId, Arc<VrrpScript>, bool),
     /// An etcd response for the VRRP process with this generation number.
     EtcdResponse(u32, QueryReply),
-    /// The connections of the draining instances have been counted.
-    Counted(Vec<ConnectionCount>),
+    /// The result of a drain action, or a signal of another host.
+    Drain(DrainEvent),
 }
 
 /// A VIP or static address in the simulated kernel.
@@ -269,7 +269,7 @@ impl Host {
         &self.blocked
     }
 
-    /// Whether the host has a VIP on `lo` or a rule for `drain_connections`.
+    /// Whether the host has a route or a rule for `drain_connections`.
     pub fn has_drain_state(&self) -> bool {
         self.tcp.has_drain_state()
     }
@@ -438,7 +438,7 @@ impl Port {
         Some(Station { segment: self.segment, mac: self.link.mac? })
     }
 
-    fn is_vmac(&self) -> bool {
+    pub(super) fn is_vmac(&self) -> bool {
         self.link.stacking.is_some_and(|over| over.kind == StackingKind::PrivateMacvlan)
     }
 

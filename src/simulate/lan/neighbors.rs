@@ -3,11 +3,12 @@
 use std::net::IpAddr;
 
 use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_proto::drain::{DrainEvent, OutgoingSignal};
 use vrrpd_proto::vrrp::{AddressProbe, Announcement};
 
 use super::clients::{Clients, RequestPath, Resolution};
 use super::frame::{Frame, FrameKind};
-use super::host::Port;
+use super::host::{Input, Port};
 use super::network::Flow;
 use super::notify_scripts::NotifyScripts;
 use super::queue::{Queue, Scheduled};
@@ -87,6 +88,20 @@ impl NeighborTraffic<'_> {
         let Some(segment) = self.segment_if_up(from, probe.interface) else { return };
         let source = Station { segment, mac: probe.mac };
         self.send_frame(from, Frame { source, address: probe.target, kind: FrameKind::Probe(probe.mark) }, 1);
+    }
+
+    pub(super) fn send_signal(&mut self, from: usize, outgoing: &OutgoingSignal) {
+        let Some(segment) = self.segment_if_up(from, outgoing.interface) else { return };
+        let destination = Station { segment, mac: outgoing.to };
+        for to in 0..self.hosts.len() {
+            if let Some(port) = self.hosts[to].port_of(destination)
+                && self.network.reaches(segment, from, to)
+            {
+                let flow = Flow::DrainSignals { from, to, vrid: outgoing.signal.vrid.get() };
+                let arrival = Input::Drain(DrainEvent::Signal(port.link.index, outgoing.signal));
+                self.transmit_once(flow, 1, to, Scheduled::Input(arrival));
+            }
+        }
     }
 
     fn segment_if_up(&self, host: usize, interface: IfIndex) -> Option<usize> {

@@ -61,6 +61,12 @@ pub enum Flow {
         to: usize,
         address: IpAddr,
     },
+    /// The signals of `drain_connections`.
+    DrainSignals {
+        from: usize,
+        to: usize,
+        vrid: u8,
+    },
     FromClient {
         to: usize,
         vip: IpAddr,

@@ -56,8 +56,8 @@ pub enum Cause<'a> {
     },
     /// A packet was captured ahead of the simulated host's firewall.
     Tapped,
-    /// The TCP connections of a drain have been counted.
-    Counted,
+    /// A drain action has had its result, or a drain signal has arrived.
+    Drain,
     /// An interface was added or changed.
     Link(&'a Link),
     LinkGone,

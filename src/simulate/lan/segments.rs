@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use vrrpd_model::units::{Instant, MacAddr};
-use vrrpd_proto::drain::{DrainAction, NextHop};
+use vrrpd_proto::drain::{DrainAction, DrainEvent, NextHop};
 use vrrpd_proto::engine::InstanceId;
 
+use super::host::Port;
 use super::switch::{Station, Switch};
 use super::tcp::{Connection, Rules, SegmentOutcome};
 use super::{Host, HostState};
@@ -22,7 +23,7 @@ pub(super) struct SegmentPath<'a> {
 impl SegmentPath<'_> {
     /// Returns the host that accepts a new connection to `vip`.
     pub(super) fn acceptor(&self, vip: IpAddr) -> Option<usize> {
-        self.receivers().find(|host| is_local(&self.hosts[*host], self.now, vip))
+        self.receivers().find(|host| self.is_accepted_by(&self.hosts[*host], vip))
     }
 
     pub(super) fn outcome(&self, connection: Connection) -> SegmentOutcome {
@@ -32,6 +33,17 @@ impl SegmentPath<'_> {
         {
             SegmentOutcome::Reset
         } else if outcomes.contains(&SegmentOutcome::Delivered) {
+            SegmentOutcome::Delivered
+        } else {
+            SegmentOutcome::Lost
+        }
+    }
+
+    pub(super) fn reply_outcome(&self, connection: Connection) -> SegmentOutcome {
+        let host = &self.hosts[connection.host];
+        if host.tcp.has_reset(connection) {
+            SegmentOutcome::Reset
+        } else if host.tcp.has(connection) && is_local(host, self.now, connection.vip) {
             SegmentOutcome::Delivered
         } else {
             SegmentOutcome::Lost
@@ -48,13 +60,22 @@ impl SegmentPath<'_> {
 
     fn outcome_on(&self, host: &Host, connection: Connection) -> SegmentOutcome {
         let rules = host.tcp.rules_for(self.now, connection.vip).filter(|_| !host.tcp.has(connection));
-        let Some(rules) = rules else { return self.deliver(host, connection) };
+        let Some(rules) = rules else {
+            let is_accepted = self.is_accepted_by(host, connection.vip);
+            return if is_accepted { self.deliver(host, connection) } else { SegmentOutcome::Lost };
+        };
 
         let has_mac = |host: &&Host| host.links().any(|link| link.up && link.mac == Some(rules.forward_to));
         match self.hosts.iter().find(has_mac) {
             Some(predecessor) => self.deliver(predecessor, connection),
             None => SegmentOutcome::Lost,
         }
+    }
+
+    /// Whether `host` accepts the frames that the client sends to it. A drain accepts none on a VMAC interface.
+    fn is_accepted_by(&self, host: &Host, vip: IpAddr) -> bool {
+        let is_for_vmac = self.neighbor.and_then(|to| host.port_of(to)).is_some_and(Port::is_vmac);
+        if is_for_vmac { host.answering_ports(vip).next().is_some() } else { is_local(host, self.now, vip) }
     }
 
     fn deliver(&self, host: &Host, connection: Connection) -> SegmentOutcome {
@@ -70,37 +91,47 @@ impl SegmentPath<'_> {
 
 fn is_local(host: &Host, now: Instant, vip: IpAddr) -> bool {
     let is_running = !matches!(host.state, HostState::Off | HostState::Suspended);
-    host.answering_ports(vip).next().is_some() || is_running && host.tcp.is_on_loopback(now, vip)
+    let is_connected = is_running && host.links().any(|link| link.up);
+    host.answering_ports(vip).next().is_some() || is_connected && host.tcp.is_kept(now, vip)
 }
 
-/// Performs a drain action of the host with the number `host`.
+/// Performs a drain action in the kernel of the host with the number `host`, and returns its result.
 pub(super) fn perform(
     hosts: &mut [Host],
     host: usize,
     now: Instant,
     instance: InstanceId,
     action: &DrainAction,
-) {
+) -> Option<DrainEvent> {
     let clock_lag = hosts[host].clock_lag;
     match action {
-        DrainAction::Forward { target, to, until } => {
-            let until = *until + clock_lag;
-            let rules =
-                resolve(hosts, *to).map(|forward_to| Rules { target: target.clone(), forward_to, until });
-            hosts[host].tcp.set_rules(instance, rules);
+        DrainAction::Forward { target, to, until, .. } => {
+            let until = *until;
+            let Some(to) = resolve(hosts, *to) else {
+                return Some(DrainEvent::NotForwarding { instance, until, to: None });
+            };
+            let rules = Rules { target: target.clone(), forward_to: to, until: until + clock_lag };
+            hosts[host].tcp.set_rules(instance, Some(rules));
+            return Some(DrainEvent::Forwarding { instance, until, to });
         }
-        DrainAction::Keep { target, until } => hosts[host].tcp.add_to_loopback(target, *until + clock_lag),
-        // They cover the time that a real host needs for its rules.
-        DrainAction::Prepare { .. } | DrainAction::DropMisdirected { .. } => {}
+        DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
+        DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
+        DrainAction::Release(target) => hosts[host].tcp.release(target),
+        DrainAction::DropRefusals(target) => {
+            hosts[host].tcp.set_awaiting_successor(instance, Some(target.clone()))
+        }
+        DrainAction::StopDroppingRefusals => hosts[host].tcp.set_awaiting_successor(instance, None),
         DrainAction::Reset(target) => {
             for &vip in target.vips() {
-                let is_sent = is_local(&hosts[host], now, vip);
-                hosts[host].tcp.reset(vip, is_sent);
+                if is_local(&hosts[host], now, vip) {
+                    hosts[host].tcp.reset(vip);
+                }
             }
         }
-        DrainAction::RemoveFromLoopback(target) => hosts[host].tcp.remove_from_loopback(target),
-        DrainAction::StopForwarding | DrainAction::RemoveRules => hosts[host].tcp.set_rules(instance, None),
+        // The preparation covers the time that a real host needs for its rules, and the caller sends signals.
+        DrainAction::Prepare { .. } | DrainAction::Signal(_) => {}
     }
+    None
 }
 
 /// Returns the MAC address of a predecessor that would answer ARP.

@@ -12,7 +12,6 @@ use std::time::Duration;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{self, Arrival, SessionAction, SessionUpdate, Sessions};
-use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{Action, Engine, Event, Listen};
 use vrrpd_proto::track::{Outcome, RunResult};
 
@@ -167,6 +166,24 @@ impl<W: Observer> Lan<W> {
         let connection = Connection { vip, number: self.connections_opened, host };
         self.hosts[host].tcp.accept(connection);
         Some(connection)
+    }
+
+    /// Returns what would happen to a SYN that the client of `vip` sends now. A host whose service is down refuses it.
+    pub fn syn_outcome(&self, vip: IpAddr) -> SegmentOutcome {
+        let Some(host) = self.segment_path(vip).acceptor(vip) else { return SegmentOutcome::Lost };
+        let mut checks = self.clients.get(vip).into_iter().flat_map(Client::checks);
+        if checks.all(|check| self.notify_scripts.check_passes(&self.hosts, host, check)) {
+            SegmentOutcome::Delivered
+        } else if self.hosts[host].tcp.drops_refusals(vip) {
+            SegmentOutcome::Lost
+        } else {
+            SegmentOutcome::Reset
+        }
+    }
+
+    /// Returns what a client that only waits for a reply would receive if the server sent it now.
+    pub fn reply_outcome(&self, connection: Connection) -> SegmentOutcome {
+        self.segment_path(connection.vip).reply_outcome(connection)
     }
 
     /// Returns what would happen to a segment that the client sends now.
@@ -357,9 +374,7 @@ impl<W: Observer> Lan<W> {
                 self.dispatch(host, Cause::Tapped, Event::Tapped(interface, packet.datagram(Duration::ZERO)))
             }
             Input::File(path, value) => self.dispatch(host, Cause::File, Event::File { path, value }),
-            Input::Counted(counts) => {
-                self.dispatch(host, Cause::Counted, Event::Drain(DrainEvent::Counted(counts)))
-            }
+            Input::Drain(event) => self.dispatch(host, Cause::Drain, Event::Drain(event)),
             // Results for an earlier VRRP process are discarded.
             Input::CheckEnded(worker, ..)
             | Input::AgentEnded(worker, ..)

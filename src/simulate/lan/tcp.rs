@@ -49,9 +49,13 @@ pub(super) struct Tcp {
     open: BTreeSet<Connection>,
     /// The connections whose clients this host has sent a reset.
     reset: BTreeSet<Connection>,
-    /// The VIPs on `lo`, each with the end of its lifetime.
-    loopback: BTreeMap<IpAddr, Instant>,
+    /// The VIPs whose segments a drain still accepts, each with the end of its lifetime.
+    kept: BTreeMap<IpAddr, Instant>,
     rules: BTreeMap<InstanceId, Rules>,
+    /// The VIPs for which `fast_handover` drops the resets that refuse a connection.
+    handed_over: BTreeMap<InstanceId, Vec<IpAddr>>,
+    /// The VIPs for which a drain drops those resets.
+    awaiting_successor: BTreeMap<InstanceId, Arc<DrainTarget>>,
 }
 
 impl Tcp {
@@ -75,24 +79,39 @@ impl Tcp {
         self.open.iter().filter(|connection| target.vips().contains(&connection.vip)).count() as u64
     }
 
-    /// Closes the connections of `vip`. The clients learn of it only if `is_sent`, which needs the address.
-    pub(super) fn reset(&mut self, vip: IpAddr, is_sent: bool) {
-        if is_sent {
-            self.reset.extend(self.open.iter().filter(|connection| connection.vip == vip));
-        }
+    /// Closes the connections of `vip`, and sends their clients a reset.
+    pub(super) fn reset(&mut self, vip: IpAddr) {
+        self.reset.extend(self.open.iter().filter(|connection| connection.vip == vip));
         self.open.retain(|connection| connection.vip != vip);
     }
 
-    pub(super) fn add_to_loopback(&mut self, target: &DrainTarget, until: Instant) {
-        self.loopback.extend(target.vips().iter().map(|vip| (*vip, until)));
+    /// Sets the VIPs that an instance is handing over.
+    pub(super) fn set_handed_over(&mut self, instance: InstanceId, vips: Vec<IpAddr>) {
+        self.handed_over.insert(instance, vips);
     }
 
-    pub(super) fn remove_from_loopback(&mut self, target: &DrainTarget) {
-        self.loopback.retain(|vip, _| !target.vips().contains(vip));
+    pub(super) fn set_awaiting_successor(&mut self, instance: InstanceId, target: Option<Arc<DrainTarget>>) {
+        match target {
+            Some(target) => self.awaiting_successor.insert(instance, target),
+            None => self.awaiting_successor.remove(&instance),
+        };
     }
 
-    pub(super) fn is_on_loopback(&self, now: Instant, vip: IpAddr) -> bool {
-        self.loopback.get(&vip).is_some_and(|until| now < *until)
+    pub(super) fn drops_refusals(&self, vip: IpAddr) -> bool {
+        self.handed_over.values().any(|vips| vips.contains(&vip))
+            || self.awaiting_successor.values().any(|target| target.vips().contains(&vip))
+    }
+
+    pub(super) fn keep(&mut self, target: &DrainTarget, until: Instant) {
+        self.kept.extend(target.vips().iter().map(|vip| (*vip, until)));
+    }
+
+    pub(super) fn release(&mut self, target: &DrainTarget) {
+        self.kept.retain(|vip, _| !target.vips().contains(vip));
+    }
+
+    pub(super) fn is_kept(&self, now: Instant, vip: IpAddr) -> bool {
+        self.kept.get(&vip).is_some_and(|until| now < *until)
     }
 
     pub(super) fn set_rules(&mut self, instance: InstanceId, rules: Option<Rules>) {
@@ -107,15 +126,17 @@ impl Tcp {
         self.rules.values().find(|rules| now < rules.until && rules.target.vips().contains(&vip))
     }
 
-    /// Whether the daemon has left any address or rule, expired or not.
+    /// Whether the daemon has left any route or rule, expired or not.
     pub(super) fn has_drain_state(&self) -> bool {
-        !self.loopback.is_empty() || !self.rules.is_empty()
+        !self.kept.is_empty() || !self.rules.is_empty() || !self.awaiting_successor.is_empty()
     }
 
     /// Returns what a new VRRP process finds in the kernel, by the host's clock, and takes over.
     pub(super) fn take_saved(&mut self, now: Instant, clock_lag: Duration) -> Vec<SavedDrain> {
+        self.handed_over.clear();
+        self.awaiting_successor.clear();
         let mut saved = Vec::new();
-        for (vip, until) in std::mem::take(&mut self.loopback) {
+        for (vip, until) in std::mem::take(&mut self.kept) {
             saved.push(SavedDrain { vip, until, forwards_to: None });
         }
         for Rules { target, forward_to, until } in std::mem::take(&mut self.rules).into_values() {

@@ -3,7 +3,6 @@
 use std::fs;
 
 use caps::{Capability, CapsHashSet};
-use nix::sys::utsname::uname;
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Socket, Type};
 use vrrpd_model::config::Probe;
@@ -83,9 +82,7 @@ impl CheckNeeds {
 
     /// Returns the capabilities that the checks' sockets need on the running kernel.
     pub fn capabilities(self) -> CapsHashSet {
-        // An unknown version counts as an old one, which needs more.
-        let kernel = uname().ok().and_then(|host| version(host.release().to_str()?)).unwrap_or_default();
-        let mut capabilities = self.capabilities_on(kernel, first_unprivileged_port());
+        let mut capabilities = self.capabilities_on(crate::os::kernel_version(), first_unprivileged_port());
         if self.binds_interface && are_sockets_bound_to_a_device() {
             capabilities.insert(Capability::CAP_NET_RAW);
         }
@@ -105,12 +102,6 @@ impl CheckNeeds {
         ];
         capabilities.into_iter().filter_map(|(capability, needed)| needed.then_some(capability)).collect()
     }
-}
-
-/// Parses the major and minor version in a kernel release such as `4.18.0-553.el8.x86_64`.
-fn version(release: &str) -> Option<(u32, u32)> {
-    let mut numbers = release.split(|character: char| !character.is_ascii_digit());
-    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
 /// Whether new sockets already have a device, as under `ip vrf exec`. Changing it takes `CAP_NET_RAW` on any kernel.
@@ -153,7 +144,8 @@ mod tests {
             (vec![Checker::Ping(PingCheck::default())], "6.1.0", Some(CAP_NET_RAW)),
         ];
         for (checks, release, expected) in cases {
-            let found = CheckNeeds::of_checks(&checks).capabilities_on(version(release).unwrap(), 1024);
+            let found = CheckNeeds::of_checks(&checks)
+                .capabilities_on(crate::os::parse_kernel_version(release).unwrap(), 1024);
             assert_eq!(found, CapsHashSet::from_iter(expected), "{release}: {checks:?}");
         }
     }

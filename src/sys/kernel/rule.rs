@@ -88,7 +88,8 @@ pub(super) fn describes(reported: &RuleMessage, rule: &Rule) -> bool {
     same_action && same_table && attributes(rule).iter().all(|ours| reported.attributes.contains(ours))
 }
 
-fn table_of(reported: &RuleMessage) -> u32 {
+/// Returns the table that a rule of the kernel selects.
+pub(super) fn table_of(reported: &RuleMessage) -> u32 {
     let long = reported.attributes.iter().find_map(|attribute| match attribute {
         RuleAttribute::Table(table) => Some(*table),
         _ => None,

@@ -11,6 +11,8 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use vrrpd_host::netlink::Message;
 use vrrpd_model::units::{Family, IfIndex};
 
+use crate::os;
+
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
 
@@ -77,6 +79,12 @@ impl DiagMessage {
     /// minute, although nothing depends on it.
     pub(super) fn is_finished(&self) -> bool {
         self.is_orphan && self.states == FIN_WAIT2
+    }
+
+    /// Whether destroying the socket removes it. Before Linux 6.11, one that its process has closed only loses its data
+    /// and timers, sends no reset, and then stays forever. Left alone, it times out.
+    pub(super) fn can_be_destroyed(&self) -> bool {
+        !self.is_orphan || os::kernel_version() >= (6, 11)
     }
 
     /// Returns the socket's local address. For an IPv4 connection of an IPv6 socket, that is the IPv4 address.

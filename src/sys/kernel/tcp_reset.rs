@@ -118,7 +118,9 @@ impl TcpReset {
             match message.payload {
                 NetlinkPayload::InnerMessage(socket) => {
                     let local = LocalAddress::new(socket.local().ip(), socket.interface());
-                    if self.addresses.contains(&local) && !self.excepted.contains(&socket.local()) {
+                    let is_selected =
+                        self.addresses.contains(&local) && !self.excepted.contains(&socket.local());
+                    if is_selected && socket.can_be_destroyed() {
                         self.found.push(socket);
                     }
                 }

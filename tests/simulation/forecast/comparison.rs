@@ -84,7 +84,7 @@ impl<'a> Comparison<'a> {
                 Some(Disagreement::RefusedButHarmless)
             }
             HandoverAnswer::Refused(_) => None,
-            HandoverAnswer::UnknownNode(_) | HandoverAnswer::Progress(..) => {
+            HandoverAnswer::UnknownNode(_) | HandoverAnswer::Progress { .. } => {
                 panic!("unexpected answer: {self:?}")
             }
             _ if is_harmful => Some(Disagreement::AllowedButHarmful),

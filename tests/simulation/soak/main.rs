@@ -1,4 +1,4 @@
-//! The slow simulations: ten thousand hours of random faults, sync groups, and `fast_handover`.
+//! The slow simulations: ten thousand hours of random faults, sync groups, `fast_handover` and drains.
 //!
 //! They are a separate test target so that `tests/simulation/vrrp` stays fast.
 
@@ -7,6 +7,7 @@
 #[path = "../vrrp/harness/mod.rs"]
 mod harness;
 
+mod drain;
 mod fast_handover;
 mod faults;
 mod groups;

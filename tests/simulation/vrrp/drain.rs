@@ -14,6 +14,8 @@ const KEYWORD: &str = "drain_connections 30";
 const STEP: Duration = ms(10);
 /// The longest time for which a healthy connection may lose its segments. TCP retransmits them.
 const MAX_STALL: Duration = ms(50);
+/// The same for a virtual MAC address without `fast_handover`, which no node accepts until the skew time has passed.
+const MAX_VMAC_STALL: Duration = ms(1050);
 
 /// Makes node 0 leave MASTER.
 type Departure = fn(&mut Cluster);
@@ -22,6 +24,7 @@ type Departure = fn(&mut Cluster);
 struct Site {
     cluster: Cluster,
     description: String,
+    max_stall: Duration,
     /// The connections that must not break, each with the time for which its segments have been lost.
     connections: Vec<(Connection, Duration)>,
 }
@@ -34,7 +37,9 @@ impl Site {
         cluster.lan.add_client(address(51), Vec::new());
         cluster.lan.resolve(address(51));
         cluster.lan.run_for(secs(1));
-        Self { cluster, description, connections: Vec::new() }
+        let has_gap = lines.contains("use_vmac") && !lines.contains("fast_handover");
+        let max_stall = if has_gap { MAX_VMAC_STALL } else { MAX_STALL };
+        Self { cluster, description, max_stall, connections: Vec::new() }
     }
 
     fn plain() -> Self {
@@ -77,7 +82,7 @@ impl Site {
             for (connection, stall) in &mut self.connections {
                 let outcome = self.cluster.lan.segment_outcome(*connection);
                 *stall = if outcome == SegmentOutcome::Lost { *stall + STEP } else { Duration::ZERO };
-                let is_broken = outcome == SegmentOutcome::Reset || *stall > MAX_STALL;
+                let is_broken = outcome == SegmentOutcome::Reset || *stall > self.max_stall;
                 assert!(!is_broken, "{connection:?} is {outcome:?}: {}", self.description);
             }
         }
@@ -112,6 +117,11 @@ impl Site {
 }
 
 #[test]
+fn no_connection_is_worse_off_with_drain_connections() {
+    super::harness::drain::comparison::run(400);
+}
+
+#[test]
 fn no_connection_breaks_in_a_move_and_a_move_back_during_the_drain() {
     for mut site in Site::variants() {
         site.run_with_traffic(ms(100));
@@ -125,8 +135,6 @@ fn no_connection_breaks_in_a_move_and_a_move_back_during_the_drain() {
 
         site.close_all();
         site.cluster.lan.run_for(secs(1));
-        assert_eq!(site.has_drain_state(), [true, false], "only the master forwards: {}", site.description);
-        site.cluster.lan.run_for(secs(30));
         assert_eq!(site.has_drain_state(), [false, false], "{}", site.description);
     }
 }

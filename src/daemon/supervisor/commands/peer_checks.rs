@@ -183,7 +183,7 @@ impl PeerChecks {
             (Stage::Before(command), _) => Step::Execute(command),
             (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
                 let (reported, peers) = match answer {
-                    Some(HandoverAnswer::Progress(all, peers)) => (all, peers),
+                    Some(HandoverAnswer::Progress { takeovers, peers, .. }) => (takeovers, peers),
                     _ => (Vec::new(), PeerNames::default()),
                 };
                 if reported.iter().any(|one| matches!(one, Progress::Waiting(_))) {
@@ -266,7 +266,11 @@ mod tests {
     }
 
     fn answer(progress: Progress) -> HandoverAnswer {
-        HandoverAnswer::Progress(vec![progress], PeerNames::default())
+        HandoverAnswer::Progress {
+            takeovers: vec![progress],
+            peers: PeerNames::default(),
+            without_drain: Vec::new(),
+        }
     }
 
     /// Advances `now` until there is a step.

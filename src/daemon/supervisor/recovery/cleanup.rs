@@ -9,7 +9,7 @@ use tracing::{error, warn};
 use vrrpd_model::config::{FirewallTable, Model, OwnInterface, Route, Rule, VirtualAddress};
 use vrrpd_model::units::{IfIndex, IfName};
 use vrrpd_proto::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
-use vrrpd_sys::kernel::drain::{self, loopback};
+use vrrpd_sys::kernel::drain::{self, KeptVips};
 use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
 
 /// The addresses, routes, rules and firewall table that a configuration adds to the kernel.
@@ -122,14 +122,14 @@ pub(crate) fn remove_interfaces(
     own_interfaces.changed_settings().unwrap_or(changed)
 }
 
-/// Removes the rules, the VIPs on `lo` and the sysctls of the drains of `model`. Returns the entries of `changed` that
-/// were not restored.
+/// Removes the addresses, routes and rules of the drains of `model`, and restores the sysctls that version 1.1.0 changed
+/// for them. Returns the entries of `changed` that were not restored.
 pub(crate) fn remove_drains(model: &Model, changed: &[ChangedSetting]) -> Vec<ChangedSetting> {
     let remove = || -> io::Result<Option<Vec<ChangedSetting>>> {
-        loopback::remove(|_| true)?;
+        KeptVips::default().sweep()?;
         drain::remove_table(&model.global.firewall)?;
         let mut own_interfaces = OwnInterfaces::new(changed.to_vec())?;
-        own_interfaces.stop_hiding_loopback();
+        own_interfaces.restore_drain_sysctls();
         Ok(own_interfaces.changed_settings())
     };
 
@@ -137,7 +137,7 @@ pub(crate) fn remove_drains(model: &Model, changed: &[ChangedSetting]) -> Vec<Ch
         match remove() {
             Ok(Some(remaining)) => return remaining,
             Ok(None) => {}
-            Err(error) => warn!("cannot end a drain; check `ip address show dev lo`: {error}"),
+            Err(error) => warn!("cannot end a drain; check `ip rule` and `ip address show dev lo`: {error}"),
         }
     }
     changed.to_vec()

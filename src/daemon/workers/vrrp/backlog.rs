@@ -97,27 +97,30 @@ impl Backlog {
             DrainAction::Prepare { target, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Prepare { target, until }));
             }
-            DrainAction::Forward { target, to, until } => {
-                push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until }));
+            DrainAction::Forward { target, to, until, was_draining } => {
+                push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until, was_draining }));
             }
             DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
-            DrainAction::DropMisdirected { target, until } => {
-                push(DrainStep::ChangeRules(RuleChange::DropMisdirected { target, until }));
-            }
             DrainAction::Keep { target, until } => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {
-                    push(DrainStep::AddToLoopback { vips: vips.to_vec(), until });
+                    push(DrainStep::Keep { target: target.clone(), vips: vips.to_vec(), until });
                 }
             }
-            DrainAction::RemoveFromLoopback(target) => {
+            DrainAction::Release(target) => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {
-                    push(DrainStep::RemoveFromLoopback(vips.to_vec()));
+                    push(DrainStep::Release(vips.to_vec()));
                 }
             }
-            DrainAction::RemoveRules => push(DrainStep::ChangeRules(RuleChange::RemoveAll)),
-            // Resets run ahead of the queue.
-            DrainAction::Reset(_) => {}
+            DrainAction::DropRefusals(target) => push(DrainStep::DropRefusals(target.vips().to_vec())),
+            DrainAction::StopDroppingRefusals => push(DrainStep::DropRefusals(Vec::new())),
+            // These run ahead of the queue.
+            DrainAction::Reset(_) | DrainAction::Signal(_) => {}
         }
+    }
+
+    /// Queues the removal of what a previous VRRP process has left of its drains.
+    pub(super) fn sweep_drains(&mut self) {
+        self.enqueue(None, Work::Single(Slice::SweepDrains));
     }
 
     pub(super) fn push_notice(&mut self, id: InstanceId, notice: Notice) {
@@ -336,12 +339,13 @@ impl Backlog {
     }
 
     /// Whether `job` must wait for jobs that are suspended until firewall rules are installed:
-    /// - A job that belongs to no instance waits for all of them, unless it only removes unused firewall tables.
+    /// - A job that belongs to no instance waits for all of them, unless it only removes what an earlier process has left.
     /// - An addition waits for removals, which may concern the same address or route.
     /// - A sync group's notification waits for other notifications, which may be those of its members.
     fn depends_on_suspended(&self, job: &Job) -> bool {
         if job.owner.is_none() {
-            return !matches!(job.work, Work::Single(Slice::SweepFirewall)) && !self.suspended.is_empty();
+            let is_sweep = matches!(job.work, Work::Single(Slice::SweepFirewall | Slice::SweepDrains));
+            return !is_sweep && !self.suspended.is_empty();
         }
 
         let mut suspended = self.suspended_jobs();

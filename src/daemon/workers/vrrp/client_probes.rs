@@ -59,7 +59,7 @@ impl ClientProbes {
                 _ => ClientProbeMonitor::new(now),
             };
             let hosts = client_probe.probes.iter().flat_map(Probe::hosts).cloned().collect();
-            let balanced = client_probe.balanced_endpoint(model, engine.virtual_services()).cloned();
+            let balanced = client_probe.balanced_destination(model, engine.balanced_traffic()).cloned();
             self.entries.insert(id, Entry { key, position, hosts, balanced, monitor });
             self.instances.insert(key, id);
             self.schedule.push_back((first_run, id));

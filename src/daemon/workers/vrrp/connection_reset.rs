@@ -79,10 +79,10 @@ impl ConnectionReset {
         }
     }
 
-    /// Schedules the reset of the connections that `drain_connections` covers.
-    pub(super) fn push_drained(&mut self, target: &DrainTarget) {
+    /// Schedules the reset of the connections that `drain_connections` covers on some `vips` of `target`.
+    pub(super) fn push_drained(&mut self, target: &DrainTarget, vips: &[IpAddr]) {
         if self.accepts_requests() {
-            self.waiting.extend(target.vips().iter().map(|vip| (target.interface(), *vip)));
+            self.waiting.extend(vips.iter().map(|vip| (target.interface(), *vip)));
             self.excepted.extend(target.balanced());
         }
     }

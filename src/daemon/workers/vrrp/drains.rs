@@ -6,41 +6,62 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use rustc_hash::FxHashSet;
 use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::Model;
-use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::{ConnectionCount, DrainEvent, DrainTarget, SavedDrain};
+use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_proto::drain::{
+    ConnectionCount, CountTarget, DrainEvent, DrainTarget, KernelSupport, OutgoingSignal, SavedDrain,
+};
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_sys::kernel::drain::{self, DrainReport, RuleChange, loopback};
-use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, OwnInterfaces};
+use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSocket};
+use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, OwnInterfaces, SelectedRoute};
+use vrrpd_sys::os;
 
 /// A part of a drain action that is short enough to run between two adverts.
 #[derive(Debug, PartialEq)]
 pub(super) enum DrainStep {
     ChangeRules(RuleChange),
-    AddToLoopback { vips: Vec<IpAddr>, until: Instant },
-    RemoveFromLoopback(Vec<IpAddr>),
+    Keep {
+        target: Arc<DrainTarget>,
+        vips: Vec<IpAddr>,
+        until: Instant,
+    },
+    Release(Vec<IpAddr>),
+    /// Drop the refusals of connections to these VIPs, and no longer those to any others.
+    DropRefusals(Vec<IpAddr>),
 }
 
 #[derive(Default)]
 pub(super) struct DrainExecutor {
+    kept: KeptVips,
+    /// The socket stays open once it is needed, because closing it blocks for milliseconds.
+    signals: Option<SignalSocket>,
+    /// The count of connections that waits for the queued address and route changes.
+    requested_count: Option<Vec<CountTarget>>,
     /// The count of connections that is running on another thread.
     count: Option<Task<io::Result<Vec<ConnectionCount>>>>,
     has_count_failed: bool,
+    /// The end of the drain for which the kernel has last rejected a step. Its other steps are skipped.
+    rejected: Option<(InstanceId, Instant)>,
     events: VecDeque<DrainEvent>,
     /// Since when and why the kernel rejects the rules.
-    unsupported: Option<(Instant, io::Error)>,
+    unsupported: Option<(Instant, String)>,
 }
 
 impl DrainExecutor {
     pub(super) fn configure(&mut self, model: &Model, firewall: &mut Firewall) {
-        if model.global.has_drain_connections {
-            firewall.check_drain_support();
-        } else {
+        if !model.global.has_drain_connections {
             self.unsupported = None;
+            return;
+        }
+        firewall.check_drain_support();
+        if self.signals.is_none() {
+            match SignalSocket::open() {
+                Ok(socket) => self.signals = Some(socket),
+                Err(error) => error!("cannot open the socket for drain signals, so no drain lasts: {error}"),
+            }
         }
     }
 
@@ -50,30 +71,71 @@ impl DrainExecutor {
         instance: InstanceId,
         step: DrainStep,
         firewall: &mut Firewall,
-        interfaces: &mut OwnInterfaces,
     ) -> Option<FirewallTicket> {
         match step {
             DrainStep::ChangeRules(change) => {
-                let is_awaited = matches!(change, RuleChange::Forward { .. });
+                let is_awaited = matches!(change, RuleChange::Forward { .. }) && self.unsupported.is_none();
                 let ticket = firewall.change_drain_rules(instance, change);
                 return is_awaited.then_some(ticket);
             }
-            DrainStep::AddToLoopback { vips, until } => {
-                if let Err(error) = add_to_loopback(&vips, until, interfaces) {
-                    error!("cannot keep the VIPs on lo for `drain_connections`: {error}");
-                    self.events.push_back(DrainEvent::Failed { instance, until });
+            DrainStep::Keep { until, .. } if self.rejected == Some((instance, until)) => {}
+            DrainStep::Keep { target, vips, until } => {
+                if let Err(error) = self.kept.keep(&target, &vips, until) {
+                    error!(
+                        "cannot add the routes of `drain_connections` on {}: {error}",
+                        target.interface_name()
+                    );
+                    self.rejected = Some((instance, until));
+                    self.events.push_back(DrainEvent::NotKept { instance, until });
                 }
             }
-            DrainStep::RemoveFromLoopback(vips) => {
-                remove_from_loopback(|vip| vips.contains(&vip), interfaces)
+            DrainStep::Release(vips) => {
+                if let Err(error) = self.kept.release(&vips) {
+                    error!("cannot remove the routes of a drain; check `ip rule` and `ip address`: {error}");
+                }
             }
+            DrainStep::DropRefusals(vips) => firewall.set_drain_refusals(instance, vips),
         }
         None
     }
 
-    /// Starts to count connections, which can take long on a busy host.
-    pub(super) fn count(&mut self, targets: Vec<(InstanceId, Arc<DrainTarget>)>) {
-        match blocking::try_spawn(move || drain::count_connections(&targets)) {
+    pub(super) fn send(&self, signal: &OutgoingSignal) {
+        if let Some(socket) = &self.signals {
+            socket.send(signal);
+        }
+    }
+
+    /// Returns the VIPs of `target` from which a reset can still reach a client. The link may be down, and another
+    /// program may have deleted a VIP.
+    pub(super) fn usable_vips(&self, target: &DrainTarget, engine: &Engine) -> Vec<IpAddr> {
+        if !engine.view().interfaces().by_index(target.interface()).is_some_and(|link| link.up) {
+            return Vec::new();
+        }
+        let is_usable = |vip: &IpAddr| {
+            self.kept.contains(*vip) || kernel::route_to(*vip, None) == Some(SelectedRoute::Local)
+        };
+        target.vips().iter().copied().filter(is_usable).collect()
+    }
+
+    /// Removes what a previous VRRP process has left of the drains that this one does not continue. The steps of those
+    /// that it continues must have been executed.
+    pub(super) fn sweep(&self, interfaces: &mut OwnInterfaces) {
+        match self.kept.sweep() {
+            Ok(()) => interfaces.restore_drain_sysctls(),
+            Err(error) => error!("cannot remove an earlier drain; check `ip rule` and `ip address`: {error}"),
+        }
+    }
+
+    pub(super) fn request_count(&mut self, targets: Vec<CountTarget>) {
+        self.requested_count = Some(targets);
+    }
+
+    /// Starts the requested count of connections, which can take long on a busy host. Call it when no change is queued,
+    /// because the count also checks the routes that are left without the VIPs.
+    pub(super) fn start_count(&mut self, engine: &Engine) {
+        let Some(targets) = self.requested_count.take() else { return };
+        let backup_links = backup_links(engine);
+        match blocking::try_spawn(move || drain::count_connections(&targets, &backup_links)) {
             Ok(task) => self.count = Some(task),
             Err(error) => self.record_count(Err(error)),
         }
@@ -93,28 +155,32 @@ impl DrainExecutor {
     pub(super) fn read_reports(&mut self, firewall: &mut Firewall) {
         while let Some(report) = firewall.take_drain_report() {
             let event = match report {
-                DrainReport::NotForwarding { instance, until } => DrainEvent::Failed { instance, until },
-                DrainReport::Support(result) => {
-                    self.record_support(result);
-                    DrainEvent::Supported(self.unsupported.is_none())
+                DrainReport::Event(event) => event,
+                DrainReport::Support(Ok(support)) => {
+                    self.unsupported = None;
+                    DrainEvent::Supported(support)
+                }
+                DrainReport::Support(Err(error)) => {
+                    self.record_rejection(&error);
+                    DrainEvent::Supported(KernelSupport::None)
                 }
             };
             self.events.push_back(event);
         }
     }
 
-    fn record_support(&mut self, result: io::Result<()>) {
-        match result {
-            Ok(()) => self.unsupported = None,
-            Err(error) if self.unsupported.is_none() => {
-                warn!(
-                    "`drain_connections` has no effect, because the kernel rejects its nftables rules of the netdev \
-                     family: {error}; failover is not affected"
-                );
-                self.unsupported = Some((kernel::now(), error));
-            }
-            Err(_) => {}
+    fn record_rejection(&mut self, error: &io::Error) {
+        if self.unsupported.is_some() {
+            return;
         }
+        let rules = if error.kind() == io::ErrorKind::PermissionDenied && os::is_in_user_namespace() {
+            "nftables rules that rewrite a packet in a user namespace, such as an unprivileged container"
+        } else {
+            "its nftables rules of the netdev family"
+        };
+        let cause = format!("`drain_connections` has no effect, because the kernel rejects {rules}: {error}");
+        warn!("{cause}; failover is not affected");
+        self.unsupported = Some((kernel::now(), cause));
     }
 
     /// Waits for the next event for the engine. Cancel-safe.
@@ -123,27 +189,57 @@ impl DrainExecutor {
             if let Some(event) = self.events.pop_front() {
                 return event;
             }
-            let Some(count) = &mut self.count else { return pending().await };
-            let result = count.await;
-            self.count = None;
-            self.record_count(result);
+            tokio::select! {
+                biased;
+                result = finish(&mut self.count) => self.record_count(result),
+                signal = receive(&mut self.signals) => return signal,
+            }
         }
     }
 
     pub(super) fn problem(&self, model: &Model) -> Option<Problem> {
-        let (since, error) = self.unsupported.as_ref()?;
+        let (since, cause) = self.unsupported.as_ref()?;
         let instances = model.instances.iter().filter(|instance| instance.drain_connections.is_some());
-        let cause = format!("The kernel rejects the nftables rules of `drain_connections`: {error}");
-        let problem = Problem::new(Code::DrainUnavailable, ObjectKind::Process, "vrrp", *since, cause);
+        let problem =
+            Problem::new(Code::DrainUnavailable, ObjectKind::Process, "vrrp", *since, cause.clone());
         Some(problem.affecting(instances.map(|instance| &instance.name)))
     }
+}
+
+async fn finish<T>(task: &mut Option<Task<io::Result<T>>>) -> io::Result<T> {
+    let Some(running) = task else { return pending().await };
+    let result = running.await;
+    *task = None;
+    result
+}
+
+async fn receive(socket: &mut Option<SignalSocket>) -> DrainEvent {
+    let Some(socket) = socket else { return pending().await };
+    let (interface, signal) = socket.next().await;
+    DrainEvent::Signal(interface, signal)
+}
+
+/// Returns the interfaces on which an instance that is not MASTER has a VIP, or the parents of those VMACs.
+fn backup_links(engine: &Engine) -> Vec<IfIndex> {
+    let mut links = Vec::new();
+    for instance in engine.instances().filter(|instance| !instance.is_master()) {
+        let settings = instance.settings();
+        for name in
+            settings.all_addresses().filter_map(|vip| vip.dev.as_ref().or(settings.interface.as_ref()))
+        {
+            links.extend(engine.view().interfaces().by_name(name).map(|link| link.index));
+        }
+    }
+    links.sort_unstable();
+    links.dedup();
+    links
 }
 
 /// Returns the drains that a previous VRRP process has left in the kernel.
 pub(super) fn find_saved(model: &Model) -> Vec<SavedDrain> {
     let mut saved = Vec::new();
     if model.global.has_drain_connections {
-        for found in [loopback::kept_vips(), drain::forwarded_vips(&model.global.firewall)] {
+        for found in [KeptVips::saved(), drain::forwarded_vips(&model.global.firewall)] {
             match found {
                 Ok(found) => saved.extend(found),
                 Err(error) => warn!("cannot continue the drains of the previous VRRP process: {error}"),
@@ -151,30 +247,4 @@ pub(super) fn find_saved(model: &Model) -> Vec<SavedDrain> {
         }
     }
     saved
-}
-
-/// Removes the VIPs that a previous VRRP process has left on `lo`, unless `engine` continues their drain.
-pub(super) fn remove_abandoned(engine: &Engine, interfaces: &mut OwnInterfaces) {
-    if engine.model().global.has_drain_connections || interfaces.is_hiding_loopback() {
-        let draining: FxHashSet<IpAddr> = engine.view().draining_vips().collect();
-        remove_from_loopback(|vip| !draining.contains(&vip), interfaces);
-    }
-}
-
-fn add_to_loopback(vips: &[IpAddr], until: Instant, interfaces: &mut OwnInterfaces) -> io::Result<()> {
-    if vips.iter().any(IpAddr::is_ipv4) {
-        interfaces.hide_loopback()?;
-    }
-    loopback::keep(vips, until)
-}
-
-/// The sysctls stay after a failure, because the host would otherwise answer ARP for a VIP.
-fn remove_from_loopback(is_selected: impl Fn(IpAddr) -> bool, interfaces: &mut OwnInterfaces) {
-    match loopback::remove(is_selected) {
-        Ok(true) => {}
-        Ok(false) => interfaces.stop_hiding_loopback(),
-        Err(error) => {
-            error!("cannot remove a drained VIP from lo, so it stays until its lifetime ends: {error}")
-        }
-    }
 }

@@ -24,7 +24,7 @@ use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions}
 
 use super::backlog::Backlog;
 use super::connection_reset::ConnectionReset;
-use super::drains::{self, DrainExecutor};
+use super::drains::DrainExecutor;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
 use super::job::Slice;
@@ -319,13 +319,8 @@ impl Executor {
                     driver.send(kernel::now(), id, &transmission, states);
                 }
             }
-            Action::Drain(_, DrainAction::Reset(target)) => self.resets.push_drained(&target),
-            // Not queued, so that the first update of the previous process's rules includes all instances.
-            Action::Drain(id, DrainAction::Forward { target, to: to @ NextHop::Installed(_), until }) => {
-                self.firewall.change_drain_rules(id, RuleChange::Forward { target, to, until });
-            }
-            Action::Drain(id, action) => self.backlog.push_drain(id, action),
-            Action::CountConnections(targets) => self.drains.count(targets),
+            Action::Drain(id, action) => self.perform_drain(id, action, driver.engine()),
+            Action::CountConnections(targets) => self.drains.request_count(targets),
             Action::AddStatics(statics) => self.backlog.add_statics(statics),
             Action::RemoveStatics(statics) => self.backlog.remove_statics(statics),
             Action::Service(call) => {
@@ -343,6 +338,20 @@ impl Executor {
             Action::SaveCheck(..) => {}
         }
         None
+    }
+
+    fn perform_drain(&mut self, id: InstanceId, action: DrainAction, engine: &Engine) {
+        match action {
+            DrainAction::Reset(target) => {
+                self.resets.push_drained(&target, &self.drains.usable_vips(&target, engine))
+            }
+            DrainAction::Signal(signal) => self.drains.send(&signal),
+            // Not queued, so that the first update of the previous process's rules includes all instances.
+            DrainAction::Forward { target, to: to @ NextHop::Installed(_), until, was_draining } => {
+                self.firewall.change_drain_rules(id, RuleChange::Forward { target, to, until, was_draining });
+            }
+            action => self.backlog.push_drain(id, action),
+        }
     }
 
     fn listen(&mut self, listen: Listen, sockets: &mut VrrpSockets) -> Event<'static> {
@@ -379,6 +388,9 @@ impl Executor {
         }
 
         self.update_claim_filter(engine);
+        if self.backlog.is_empty() {
+            self.drains.start_count(engine);
+        }
         if is_due(self.deadline(), now) {
             self.handle_timers(now, engine, states);
         }
@@ -481,16 +493,15 @@ impl Executor {
                 self.backlog.suspend(id, ticket, kernel::now() + BLOCK_TIMEOUT);
             }
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
-            Slice::DropRefusals(id, addresses) => self.firewall.drop_refusals(id, addresses),
+            Slice::DropRefusals(id, addresses) => self.firewall.drop_refusals(id, &addresses),
             Slice::StopDroppingRefusals(id) => self.firewall.stop_dropping_refusals(id),
             Slice::Drain(id, step) => {
-                if let Some(rules) =
-                    self.drains.execute(id, step, &mut self.firewall, &mut self.own_interfaces)
-                {
+                if let Some(rules) = self.drains.execute(id, step, &mut self.firewall) {
                     self.backlog.suspend(id, rules, kernel::now() + FORWARDING_TIMEOUT);
                 }
             }
             Slice::SweepFirewall => self.firewall.sweep(),
+            Slice::SweepDrains => self.drains.sweep(&mut self.own_interfaces),
             Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];
                 let failed = self.addresses.acquire(kernel::now(), owner, addresses);
@@ -572,9 +583,9 @@ impl Executor {
         self.backlog.sweep_firewall();
     }
 
-    /// Removes what an earlier process has left of the drains that `engine` does not continue.
-    pub(super) fn remove_abandoned_drains(&mut self, engine: &Engine) {
-        drains::remove_abandoned(engine, &mut self.own_interfaces);
+    /// Queues the removal of what an earlier process has left of the drains that the engine does not continue.
+    pub(super) fn sweep_drains(&mut self) {
+        self.backlog.sweep_drains();
     }
 
     /// Queues the notifications for an alert about other nodes.

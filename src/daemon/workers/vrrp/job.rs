@@ -229,6 +229,8 @@ pub(super) enum Slice {
     Drain(InstanceId, DrainStep),
     /// Remove the firewall tables that a previous vrrpd process left and that are no longer used.
     SweepFirewall,
+    /// Remove the addresses, routes and rules of the drains that this process does not continue.
+    SweepDrains,
     /// Add the listed IP addresses whose indexes are in the range to their interfaces.
     Add(OwnerId, Arc<[InterfaceAddress]>, Range<usize>),
     /// Remove the listed IP addresses whose indexes are in the range from their interfaces.

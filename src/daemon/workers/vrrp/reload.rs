@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_control::Identity;
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::Model;
-use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::config::virtual_server::VirtualService;
 use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::{self, FileUpdate, FileWatch, FirewallTicket};
 
@@ -19,7 +19,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A configuration that is ready to be applied.
 pub(super) struct Unpacked {
-    pub(super) config: WorkerConfig<Service>,
+    pub(super) config: WorkerConfig<VirtualService>,
     pub(super) identities: Vec<Identity>,
     /// The inotify watch on the `track_file` files, and their current values.
     pub(super) files: (FileWatch, Vec<FileUpdate>),

@@ -248,7 +248,10 @@ impl Worker {
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
         self.handle(Event::Start(&resume));
-        self.executor.remove_abandoned_drains(self.driver.engine());
+        // An upgrade may have removed the keyword from the configuration.
+        if self.driver.engine().model().global.has_drain_connections || !resume.instances.is_empty() {
+            self.executor.sweep_drains();
+        }
         if resume.is_stopping {
             self.abort_drains();
         }
@@ -408,6 +411,9 @@ impl Worker {
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),
+            ToVrrp::SuccessorLacksDrain(vips) => {
+                self.handle(Event::Drain(DrainEvent::SuccessorLacksKeyword(vips)))
+            }
             ToVrrp::AbortDrains => self.abort_drains(),
             ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {

@@ -6,6 +6,7 @@ mod forwarding;
 mod group;
 mod real_server;
 mod server;
+mod traffic;
 
 pub use checker::{
     BfdCheck, Checker, Checkers, Connection, DnsCheck, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck,
@@ -15,3 +16,4 @@ pub use forwarding::{Checksum, Forwarding, Tunnel};
 pub use group::{GroupEntry, VirtualServerGroup, addresses_between};
 pub use real_server::{Defaults, RealServer};
 pub use server::{CONNECT_TIMEOUT, DELAY_LOOP, Protocol, Service, SorryServer, VirtualServer};
+pub use traffic::{BalancedTraffic, VirtualService};

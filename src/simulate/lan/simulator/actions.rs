@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant, WirePriority};
-use vrrpd_proto::drain::ConnectionCount;
+use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainAction, DrainEvent};
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
@@ -85,16 +85,20 @@ impl<W: Observer> Lan<W> {
                 self.set_lifetimes(host, *id);
             }
             Action::AnnounceReady(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
-            Action::Drain(id, action) => segments::perform(&mut self.hosts, host, self.now, *id, action),
+            Action::Drain(_, DrainAction::Signal(outgoing)) => {
+                self.neighbor_traffic().send_signal(host, outgoing)
+            }
+            Action::Drain(id, action) => {
+                let result = segments::perform(&mut self.hosts, host, self.now, *id, action);
+                notifications.extend(result.map(Input::Drain));
+            }
             Action::CountConnections(targets) => {
                 let mut counts = Vec::new();
-                for (instance, target) in targets {
-                    counts.push(ConnectionCount {
-                        instance: *instance,
-                        connections: self.hosts[host].tcp.count(target),
-                    });
+                for CountTarget { instance, target, .. } in targets {
+                    let connections = self.hosts[host].tcp.count(target);
+                    counts.push(ConnectionCount { instance: *instance, connections, warnings: Vec::new() });
                 }
-                notifications.push(Input::Counted(counts));
+                notifications.push(Input::Drain(DrainEvent::Counted(counts)));
             }
             Action::Vrrp(id, action) => self.perform_vrrp(host, *id, action, notifications),
         }
@@ -124,9 +128,11 @@ impl<W: Observer> Lan<W> {
                 }
             }
             vrrp::Action::Probe(probe) => self.neighbor_traffic().send_probe(host, probe),
-            vrrp::Action::DropRefusals(_)
-            | vrrp::Action::StopDroppingRefusals
-            | vrrp::Action::RecordTransition(_)
+            vrrp::Action::DropRefusals(list) => {
+                self.hosts[host].tcp.set_handed_over(id, list.iter().map(ip).collect())
+            }
+            vrrp::Action::StopDroppingRefusals => self.hosts[host].tcp.set_handed_over(id, Vec::new()),
+            vrrp::Action::RecordTransition(_)
             | vrrp::Action::SaveReplayState(..)
             | vrrp::Action::Reject(_) => {}
         }

@@ -4,9 +4,10 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
+use rustc_hash::FxHashSet;
 use vrrpd_host::netlink::RequestSocket;
 
-use super::connections::Connection;
+use super::connection::Connection;
 use crate::kernel::netlink::{NetfilterMessage, attribute};
 use crate::kernel::sysctl;
 
@@ -30,21 +31,44 @@ const CTA_PROTO_DST_PORT: u16 = 3;
 /// `TCP_CONNTRACK_SYN_RECV` to `TCP_CONNTRACK_LAST_ACK`.
 const OPEN_STATES: RangeInclusive<u8> = 2..=6;
 
-/// Calls `visit` for both directions of each open connection that NAT translates, as its packets arrive. Other entries
-/// are left out: a socket shows more reliably whether such a connection still exists.
-pub(super) fn visit_translated(mut visit: impl FnMut(Connection)) -> io::Result<()> {
+/// A connection whose address on the link is a VIP, because NAT translates it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Translated {
+    pub(super) connection: Connection,
+    pub(super) translation: Translation,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Translation {
+    /// DNAT passes a client's connection on to `server`. Without SNAT, the server replies to the client's address.
+    Destination { server: IpAddr, keeps_source: bool },
+    /// SNAT gives an outgoing connection the VIP as its source.
+    Source,
+}
+
+/// Returns the open connections that NAT translates from or to `vips`. Other entries are left out: a socket shows more
+/// reliably whether such a connection still exists.
+pub(super) fn list(vips: &FxHashSet<IpAddr>) -> io::Result<Vec<Translated>> {
+    let mut found = Vec::new();
     // A request would load the conntrack modules on a host that does not use them.
     if !sysctl::read("net/netfilter/nf_conntrack_count").is_ok_and(|count| count != "0") {
-        return Ok(());
+        return Ok(found);
     }
 
     let request = NetfilterMessage::request(GET_ENTRY);
     RequestSocket::open()?.visit(request, |entry: NetfilterMessage| {
-        for connection in parse(entry.attributes()).into_iter().flatten() {
-            visit(connection);
+        // Each tuple has the addresses with which the packets of its direction arrive.
+        let Some([original, reply]) = parse(entry.attributes()) else { return };
+        let keeps_source = original.remote == reply.local;
+        if original.local != reply.remote && vips.contains(&original.local.ip()) {
+            let translation = Translation::Destination { server: reply.remote.ip(), keeps_source };
+            found.push(Translated { connection: original, translation });
+        }
+        if !keeps_source && vips.contains(&reply.local.ip()) {
+            found.push(Translated { connection: reply, translation: Translation::Source });
         }
     })?;
-    Ok(())
+    Ok(found)
 }
 
 fn parse(entry: &[u8]) -> Option<[Connection; 2]> {
@@ -52,11 +76,7 @@ fn parse(entry: &[u8]) -> Option<[Connection; 2]> {
     if !OPEN_STATES.contains(attribute(tcp, CTA_PROTOINFO_TCP_STATE)?.first()?) {
         return None;
     }
-
-    let original = parse_tuple(attribute(entry, CTA_TUPLE_ORIG)?)?;
-    let reply = parse_tuple(attribute(entry, CTA_TUPLE_REPLY)?)?;
-    let is_translated = original.local != reply.remote || original.remote != reply.local;
-    is_translated.then_some([original, reply])
+    Some([parse_tuple(attribute(entry, CTA_TUPLE_ORIG)?)?, parse_tuple(attribute(entry, CTA_TUPLE_REPLY)?)?])
 }
 
 fn parse_tuple(tuple: &[u8]) -> Option<Connection> {

@@ -1,52 +1,53 @@
-//! Keeps VIPs on `lo` with a kernel lifetime.
+//! Keeps IPv4 VIPs on `lo` with a kernel lifetime, because an IPv4 socket can send only from an address of the host.
 //!
-//! Such an address is recognized by its attributes, so that a later process finds it, and so that an address of the
-//! operator is never changed or removed.
+//! Such an address has no route in the table `local`, so the host neither answers ARP for it nor connects to it. It is
+//! recognized by its attributes, so that a later process finds it, and so that an address of the operator is never changed
+//! or removed. Version 1.1.0 gave its addresses the same attributes, but left their routes, and added IPv6 VIPs too.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
-use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{
     AddressAttribute, AddressFlags, AddressMessage, AddressScope, CacheInfo,
 };
 use nix::errno::Errno;
 use vrrpd_host::netlink::{RouteNetlinkMessage, local_address};
 use vrrpd_model::config::{Prefix, VirtualAddress};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::Family;
 use vrrpd_proto::drain::SavedDrain;
 
+use super::local_routes::{LOOPBACK, check, remove_kernel_route};
 use crate::kernel::netlink::Requests;
-use crate::kernel::now;
+use crate::kernel::{now, route};
 
-/// The index that `lo` has in every network namespace.
-const LOOPBACK: u32 = 1;
 /// The flags that, together with a limited lifetime, mark an address of a drain.
 const MARK: AddressFlags = AddressFlags::Deprecated.union(AddressFlags::Noprefixroute);
 
-/// Adds `vips` to `lo`, from which the kernel removes them at `until`. An address that is there already is left as it is.
-///
-/// # Errors
-/// The first rejection by the kernel.
-pub fn keep(vips: &[IpAddr], until: Instant) -> io::Result<()> {
-    let seconds = until.since(now()).as_secs_f64().ceil() as u32;
-    let requests = vips.iter().map(|vip| RouteNetlinkMessage::NewAddress(to_add(*vip, seconds.max(1))));
-    for result in Requests::new()?.perform(requests, NLM_F_CREATE | NLM_F_EXCL) {
-        match result {
-            Err(error) if !error.is(Errno::EEXIST) => return Err(io::Error::other(error)),
-            Ok(()) | Err(_) => {}
-        }
+/// Adds `vip` to `lo` for a number of seconds. An address that is there already is left as it is.
+pub(super) fn add(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<()> {
+    // The preferred lifetime of 0 makes the address deprecated.
+    let mut lifetimes = CacheInfo::default();
+    lifetimes.ifa_valid = seconds;
+    let mut message = message(vip.into());
+    message.header.scope = AddressScope::Host;
+    message.attributes.push(AddressAttribute::Flags(AddressFlags::Noprefixroute));
+    message.attributes.push(AddressAttribute::CacheInfo(lifetimes));
+
+    match requests.perform_one(RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE | NLM_F_EXCL) {
+        Ok(()) => remove_kernel_route(requests, vip.into()),
+        Err(error) => check([Err(error)], Errno::EEXIST),
     }
-    Ok(())
 }
 
-/// Returns the addresses that [`keep`] has added, in this process or an earlier one.
-///
-/// # Errors
-/// The addresses cannot be read.
-pub fn kept_vips() -> io::Result<Vec<SavedDrain>> {
+/// Removes an address that [`list`] has returned.
+pub(super) fn remove(requests: &mut Requests, vip: IpAddr) -> io::Result<()> {
+    check([requests.perform_one(RouteNetlinkMessage::DelAddress(message(vip)), 0)], Errno::EADDRNOTAVAIL)
+}
+
+/// Returns the addresses that a drain has added, in this process or an earlier one.
+pub(super) fn list() -> io::Result<Vec<SavedDrain>> {
     let mut request = AddressMessage::default();
     request.header.index = LOOPBACK;
     let mut requests = Requests::new()?;
@@ -61,45 +62,12 @@ pub fn kept_vips() -> io::Result<Vec<SavedDrain>> {
     Ok(kept)
 }
 
-/// Removes those addresses of [`kept_vips`] that `is_selected` accepts. Returns whether any IPv4 address remains.
-///
-/// # Errors
-/// The first rejection by the kernel.
-pub fn remove(is_selected: impl Fn(IpAddr) -> bool) -> io::Result<bool> {
-    let kept = kept_vips()?;
-    let selected = kept.iter().filter(|kept| is_selected(kept.vip));
-    let requests = selected.map(|kept| RouteNetlinkMessage::DelAddress(message(kept.vip)));
-    for result in Requests::new()?.perform(requests, 0) {
-        match result {
-            Err(error) if !error.is(Errno::EADDRNOTAVAIL) => return Err(io::Error::other(error)),
-            Ok(()) | Err(_) => {}
-        }
-    }
-    Ok(kept.iter().any(|kept| kept.vip.is_ipv4() && !is_selected(kept.vip)))
-}
-
 fn message(vip: IpAddr) -> AddressMessage {
     let mut message = AddressMessage::default();
-    message.header.family = if vip.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
+    message.header.family = route::netlink_family(Family::of(vip));
     message.header.prefix_len = Prefix::host(vip).length();
     message.header.index = LOOPBACK;
     message.attributes = vec![AddressAttribute::Local(vip), AddressAttribute::Address(vip)];
-    message
-}
-
-fn to_add(vip: IpAddr, seconds: u32) -> AddressMessage {
-    let mut message = message(vip);
-    let mut flags = AddressFlags::Noprefixroute;
-    if vip.is_ipv4() {
-        message.header.scope = AddressScope::Host;
-    } else {
-        flags |= AddressFlags::Nodad;
-    }
-
-    // The preferred lifetime of 0 keeps the kernel from selecting the address as a source.
-    let mut lifetimes = CacheInfo::default();
-    lifetimes.ifa_valid = seconds;
-    message.attributes.extend([AddressAttribute::Flags(flags), AddressAttribute::CacheInfo(lifetimes)]);
     message
 }
 

@@ -1,16 +1,23 @@
-//! The kernel's part of `drain_connections`: VIPs on `lo`, the ARP sysctls that hide them, the nftables rules that
-//! forward segments, and the list of a node's connections.
+//! The kernel's part of `drain_connections`: the routes by which an old master still accepts its segments, the list of
+//! its connections, the nftables rules by which a new master forwards, and the socket for their signals.
 
-pub(super) mod arp;
-mod connections;
+mod connection;
 mod conntrack;
-pub mod loopback;
+mod inspection;
+mod kept;
+mod local_routes;
+mod lookups;
+mod loopback;
 mod neighbor;
 mod rules;
 mod ruleset;
+mod signals;
+mod sockets;
 mod table;
 
-pub use connections::count_connections;
+pub use inspection::count_connections;
+pub use kept::KeptVips;
 pub(super) use rules::DrainRules;
 pub use rules::{DrainReport, RuleChange};
+pub use signals::SignalSocket;
 pub use table::{forwarded_vips, remove_table};

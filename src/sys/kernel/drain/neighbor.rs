@@ -27,30 +27,47 @@ const POLL_INTERVAL: Duration = Duration::from_micros(500);
 pub(super) fn resolve(interface: IfIndex, address: IpAddr) -> io::Result<MacAddr> {
     let mut requests = Requests::new()?;
     let entry = message(interface, address);
-    if let Some(mac) = confirmed(&mut requests, &entry)? {
-        return Ok(mac);
+    let deadline = now() + TIMEOUT;
+    loop {
+        let is_late = now() >= deadline;
+        match look_up(&mut requests, &entry)? {
+            Resolution::Confirmed(mac) => return Ok(mac),
+            _ if is_late => {
+                return Err(io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    "it does not answer ARP or neighbor discovery",
+                ));
+            }
+            Resolution::Pending => {}
+            Resolution::Unconfirmed => {
+                solicit(&mut requests, &entry)?;
+                // The reply has often arrived already.
+                if let Resolution::Confirmed(mac) = look_up(&mut requests, &entry)? {
+                    return Ok(mac);
+                }
+            }
+        }
+        thread::sleep(POLL_INTERVAL);
     }
+}
 
+/// The state of a neighbor entry.
+enum Resolution {
+    /// The entry is static, or has been confirmed recently.
+    Confirmed(MacAddr),
+    /// A request is under way.
+    Pending,
+    /// There is no entry, or a stale one. A predecessor with a VMAC makes even a new entry stale, when it probes for the
+    /// VIPs from its virtual MAC address.
+    Unconfirmed,
+}
+
+fn solicit(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<()> {
     // The kernel would use a stale entry for seconds before it verifies it. There may be none to delete.
     drop(requests.perform_one(DelNeighbour(entry.clone()), 0));
     let mut request = entry.clone();
     request.header.flags = NeighbourFlags::Use;
-    requests.perform_one(NewNeighbour(request), NLM_F_CREATE | NLM_F_REPLACE).map_err(io::Error::other)?;
-
-    let deadline = now() + TIMEOUT;
-    loop {
-        let is_late = now() >= deadline;
-        if let Some(mac) = confirmed(&mut requests, &entry)? {
-            return Ok(mac);
-        }
-        if is_late {
-            return Err(io::Error::new(
-                io::ErrorKind::TimedOut,
-                "it does not answer ARP or neighbor discovery",
-            ));
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
+    requests.perform_one(NewNeighbour(request), NLM_F_CREATE | NLM_F_REPLACE).map_err(io::Error::other)
 }
 
 fn message(interface: IfIndex, address: IpAddr) -> NeighbourMessage {
@@ -66,21 +83,21 @@ fn message(interface: IfIndex, address: IpAddr) -> NeighbourMessage {
     message
 }
 
-/// Returns the MAC address in a neighbor entry that is static or has been confirmed recently.
-fn confirmed(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<Option<MacAddr>> {
+fn look_up(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<Resolution> {
     let found = match requests.get(GetNeighbour(entry.clone())) {
         Ok(NewNeighbour(found)) => found,
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(_) | Err(_) => return Ok(None),
+        Ok(_) | Err(_) => return Ok(Resolution::Unconfirmed),
     };
-    if !matches!(
-        found.header.state,
-        NeighbourState::Reachable | NeighbourState::Permanent | NeighbourState::Noarp
-    ) {
-        return Ok(None);
-    }
-    Ok(found.attributes.iter().find_map(|attribute| match attribute {
+    let mac = found.attributes.iter().find_map(|attribute| match attribute {
         NeighbourAttribute::LinkLayerAddress(bytes) => bytes.as_slice().try_into().ok().map(MacAddr),
         _ => None,
-    }))
+    });
+    Ok(match (found.header.state, mac) {
+        (NeighbourState::Reachable | NeighbourState::Permanent | NeighbourState::Noarp, Some(mac)) => {
+            Resolution::Confirmed(mac)
+        }
+        (NeighbourState::Incomplete, _) => Resolution::Pending,
+        _ => Resolution::Unconfirmed,
+    })
 }

@@ -1,4 +1,4 @@
-//! Keeps the netdev table in step with the instances that drain or forward. It runs on the firewall thread.
+//! Keeps the netdev table in step with the instances that forward. It runs on the firewall thread.
 
 use std::collections::HashMap;
 use std::io;
@@ -6,16 +6,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashSet;
 use tokio::sync::mpsc::UnboundedSender;
-use tracing::warn;
+use tracing::{debug, warn};
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
-use vrrpd_proto::drain::{DrainTarget, NextHop};
+use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport, NextHop};
 use vrrpd_proto::engine::InstanceId;
 
+use super::connection::Connection;
 use super::ruleset::MAX_CONNECTIONS;
-use super::table::{DrainTable, Draining, Forwarding, Policies, Prepared};
-use super::{connections, neighbor};
+use super::table::{DrainTable, Forwarding, Policies, Prepared};
+use super::{conntrack, neighbor, sockets};
 use crate::kernel::{SelectedRoute, now, route_to};
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
@@ -25,19 +27,17 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, PartialEq)]
 pub enum RuleChange {
     Prepare { target: Arc<DrainTarget>, until: Instant },
-    Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant },
+    Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant, was_draining: bool },
     StopForwarding,
-    DropMisdirected { target: Arc<DrainTarget>, until: Instant },
-    RemoveAll,
 }
 
 /// A result from the firewall thread.
 #[derive(Debug)]
 pub enum DrainReport {
     /// Whether the kernel accepts the rules.
-    Support(io::Result<()>),
-    /// An instance does not forward, although it was to do so until the given time.
-    NotForwarding { instance: InstanceId, until: Instant },
+    Support(io::Result<KernelSupport>),
+    /// The result of a [`RuleChange::Forward`].
+    Event(DrainEvent),
 }
 
 pub(in crate::kernel) struct DrainRules {
@@ -48,9 +48,11 @@ pub(in crate::kernel) struct DrainRules {
     /// The predecessors that the current batch of changes has resolved; `None` for one that does not reply.
     neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
     is_outdated: bool,
-    /// Whether the table has connections from a forwarding that has ended. It must then be created again: a client may
-    /// reuse such a port for the successor, and that connection must be forwarded if the VIP returns.
-    has_old_connections: bool,
+    is_supported: bool,
+    /// The instances whose forwarding is new in the current batch of changes.
+    beginning: Vec<InstanceId>,
+    /// The forwarded VIPs whose earlier connections [`Self::record_leftovers`] has yet to list.
+    unlisted: FxHashSet<IpAddr>,
     next_check: Instant,
     reports: UnboundedSender<DrainReport>,
 }
@@ -64,7 +66,9 @@ impl DrainRules {
             policies: Policies::default(),
             neighbors: HashMap::new(),
             is_outdated: false,
-            has_old_connections: false,
+            is_supported: true,
+            beginning: Vec::new(),
+            unlisted: FxHashSet::default(),
             next_check: Instant::ZERO,
             reports,
         }
@@ -80,6 +84,7 @@ impl DrainRules {
 
     pub(in crate::kernel) fn check_support(&mut self) {
         let result = open(&mut self.table, &self.settings).and_then(DrainTable::check_support);
+        self.is_supported = result.is_ok();
         self.report(DrainReport::Support(result));
     }
 
@@ -90,36 +95,28 @@ impl DrainRules {
             RuleChange::Prepare { target, until } => {
                 self.policies.prepared.insert(instance, Prepared { target, until });
             }
-            RuleChange::Forward { target, to, until } => {
+            RuleChange::Forward { target, to, until, was_draining } => {
                 self.policies.prepared.remove(&instance);
-                self.policies.draining.remove(&instance);
-                if let Some(to) = self.resolve(&target, to) {
-                    self.policies.forwarding.insert(instance, Forwarding { target, to, until });
-                } else {
-                    self.stop_forwarding(instance);
-                    self.report(DrainReport::NotForwarding { instance, until });
+                match self.resolve(&target, to) {
+                    Some(to) if self.is_supported => {
+                        self.policies
+                            .forwarding
+                            .insert(instance, Forwarding { target, to, until, was_draining });
+                        self.beginning.push(instance);
+                    }
+                    to => {
+                        self.policies.forwarding.remove(&instance);
+                        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until, to }));
+                    }
                 }
             }
-            RuleChange::StopForwarding => self.stop_forwarding(instance),
-            RuleChange::DropMisdirected { target, until } => {
-                self.policies.draining.insert(instance, Draining { target, until });
-            }
-            RuleChange::RemoveAll => {
-                self.stop_forwarding(instance);
-                self.policies.draining.remove(&instance);
-            }
+            RuleChange::StopForwarding => drop(self.policies.forwarding.remove(&instance)),
         }
-    }
-
-    fn stop_forwarding(&mut self, instance: InstanceId) {
-        let forwarding = &mut self.policies.forwarding;
-        self.has_old_connections |= forwarding.remove(&instance).is_some() && forwarding.is_empty();
     }
 
     /// Makes the next [`Self::apply`] remove what an earlier process has left, unless an instance continues it.
     pub(in crate::kernel) fn sweep(&mut self) {
         self.is_outdated |= self.table.is_some();
-        self.has_old_connections |= self.policies.forwarding.is_empty();
     }
 
     /// Makes the next [`Self::apply`] delete the table.
@@ -156,8 +153,13 @@ impl DrainRules {
             warn!(
                 "cannot install the nftables rules of `drain_connections`, so no connection is forwarded: {error}"
             );
-            for (instance, Forwarding { until, .. }) in std::mem::take(&mut self.policies).forwarding {
-                self.report(DrainReport::NotForwarding { instance, until });
+            for (instance, forwarding) in std::mem::take(&mut self.policies).forwarding {
+                self.report_failure(instance, &forwarding);
+            }
+        }
+        for instance in std::mem::take(&mut self.beginning) {
+            if let Some(&Forwarding { until, to, .. }) = self.policies.forwarding.get(&instance) {
+                self.report(DrainReport::Event(DrainEvent::Forwarding { instance, until, to }));
             }
         }
         if self.policies.is_empty()
@@ -170,17 +172,30 @@ impl DrainRules {
     /// Existing connections are listed after the recording of new ones has begun, and before any segment is forwarded.
     fn install(&mut self) -> io::Result<()> {
         let table = open(&mut self.table, &self.settings)?;
-        if std::mem::take(&mut self.has_old_connections) {
-            table.remove()?;
-        }
-
         let mut new_vips = table.prepare(&self.policies)?;
-        // A node without the VIP has no connections, and its takeover need not wait for the list.
-        new_vips.retain(|vip| route_to(*vip, None) == Some(SelectedRoute::Local));
+
+        let drained = self.policies.forwarding.values().filter(|forwarding| forwarding.was_draining);
+        let drained: FxHashSet<&IpAddr> = drained.flat_map(|forwarding| forwarding.target.vips()).collect();
+        let is_unused =
+            |vip: &IpAddr| !drained.contains(vip) && route_to(*vip, None) != Some(SelectedRoute::Local);
+        self.unlisted.extend(new_vips.extract_if(is_unused));
         if !new_vips.is_empty() {
-            table.add_connections(&connections::list(&new_vips)?)?;
+            table.add_connections(&list_connections(&new_vips)?)?;
         }
         table.set_policies(&self.policies)
+    }
+
+    /// Records the connections of the VIPs that this node neither held nor drained when [`Self::apply`] began to forward
+    /// them. It has some only if it could not reset them, as after a link flap, so the takeover does not wait for this.
+    pub(in crate::kernel) fn record_leftovers(&mut self) {
+        let vips = std::mem::take(&mut self.unlisted);
+        if !vips.is_empty()
+            && !self.policies.forwarding.is_empty()
+            && let Some(table) = &mut self.table
+            && let Err(error) = list_connections(&vips).and_then(|found| table.add_connections(&found))
+        {
+            debug!(%error, "cannot record the TCP connections from this node's earlier time as MASTER");
+        }
     }
 
     /// Returns when to call [`Self::check`]; `None` means never.
@@ -206,20 +221,35 @@ impl DrainRules {
         }
 
         let overflowed = table.overflowed_vips().unwrap_or_default();
-        for (&instance, Forwarding { target, until, .. }) in &self.policies.forwarding {
-            if let Some(vip) = target.vips().iter().find(|vip| overflowed.contains(vip)) {
+        for (&instance, forwarding) in &self.policies.forwarding {
+            if let Some(vip) = forwarding.target.vips().iter().find(|vip| overflowed.contains(vip)) {
                 warn!(
                     "stopped forwarding the TCP connections of {vip} after {MAX_CONNECTIONS} new connections"
                 );
-                self.report(DrainReport::NotForwarding { instance, until: *until });
+                self.report_failure(instance, forwarding);
             }
         }
+    }
+
+    fn report_failure(&self, instance: InstanceId, forwarding: &Forwarding) {
+        let (until, to) = (forwarding.until, Some(forwarding.to));
+        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until, to }));
     }
 
     fn report(&self, report: DrainReport) {
         // The receiver is gone only while the process exits.
         drop(self.reports.send(report));
     }
+}
+
+/// Returns this node's open connections on `vips`. It visits every connection of the host.
+fn list_connections(vips: &FxHashSet<IpAddr>) -> io::Result<FxHashSet<Connection>> {
+    let mut connections = FxHashSet::default();
+    for socket in sockets::list(vips)? {
+        connections.insert(Connection { remote: socket.remote(), local: socket.local() });
+    }
+    connections.extend(conntrack::list(vips)?.iter().map(|translated| translated.connection));
+    Ok(connections)
 }
 
 fn open<'t>(table: &'t mut Option<DrainTable>, settings: &FirewallTable) -> io::Result<&'t mut DrainTable> {

@@ -1,14 +1,14 @@
 //! The sets and rules of the netdev table that sorts the TCP segments for a VIP into this node's own and the others.
 //!
 //! A SYN or SYN-ACK makes a connection this node's own. The segments of any other connection are forwarded to the
-//! predecessor. A draining node only drops the segments for a virtual MAC address. The VIPs are set elements that expire
-//! in the kernel.
+//! predecessor, which also gets a copy of each ICMP message about the path MTU. The VIPs are set elements that expire in the
+//! kernel.
 
 use std::net::{IpAddr, SocketAddr};
 
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
-use super::connections::Connection;
+use super::connection::Connection;
 use crate::kernel::nftables::{
     DataType, Expressions, Header, Message, Meta, Netdev, NetdevHook, SetKind, Table, Verdict,
 };
@@ -33,8 +33,6 @@ const SOURCE_MAC: u32 = 6;
 /// The sets of one address family.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Set {
-    /// The VIPs whose connections are recorded.
-    Vips,
     /// The addresses and ports of virtual servers.
     Balanced,
     /// This node's connections.
@@ -43,22 +41,24 @@ pub(super) enum Set {
     Overflow,
     /// The MAC address to which the unknown segments for a VIP are forwarded.
     Predecessors,
-    /// The VIPs whose segments are dropped if they are sent to a virtual MAC address.
-    Draining,
 }
 
 impl Set {
     pub(super) fn name(self, family: Family) -> String {
         let name = match self {
-            Self::Vips => "vips",
             Self::Balanced => "virtual_servers",
             Self::Own => "own_connections",
             Self::Overflow => "overflow",
             Self::Predecessors => "predecessors",
-            Self::Draining => "draining",
         };
         format!("{name}_{}", Layout::of(family).suffix)
     }
+}
+
+/// Returns the name of the set of the VIPs whose connections are recorded on an interface. The predecessor would not accept
+/// a segment for a VIP of another interface.
+pub(super) fn vips_set(family: Family, device: &str) -> String {
+    format!("vips_{}_{device}", Layout::of(family).suffix)
 }
 
 /// An interface on which segments arrive.
@@ -78,6 +78,9 @@ struct Layout {
     source: u32,
     destination: u32,
     ttl: u32,
+    icmp_protocol: u8,
+    /// The start of the ICMP message "fragmentation needed" or "packet too big".
+    too_big: &'static [u8],
 }
 
 impl Layout {
@@ -90,6 +93,8 @@ impl Layout {
                 source: 12,
                 destination: 16,
                 ttl: 8,
+                icmp_protocol: libc::IPPROTO_ICMP as u8,
+                too_big: &[3, 4],
             },
             Family::V6 => Self {
                 suffix: "ipv6",
@@ -98,14 +103,20 @@ impl Layout {
                 source: 8,
                 destination: 24,
                 ttl: 7,
+                icmp_protocol: libc::IPPROTO_ICMPV6 as u8,
+                too_big: &[2],
             },
         }
     }
 
-    /// Starts a rule for the TCP segments of this address family. `nft` needs these matches to print the rule.
-    fn segments(self) -> Expressions {
+    /// Starts a rule for the packets of this address family and `protocol`. `nft` needs these matches to print the rule.
+    fn packets(self, protocol: u8) -> Expressions {
         let packets = Expressions::default().load_meta(Meta::EtherType).is(&self.ether_type.to_be_bytes());
-        packets.load_meta(Meta::Protocol).is(&[libc::IPPROTO_TCP as u8])
+        packets.load_meta(Meta::Protocol).is(&[protocol])
+    }
+
+    fn segments(self) -> Expressions {
+        self.packets(libc::IPPROTO_TCP as u8)
     }
 
     fn load_destination(self, rule: Expressions) -> Expressions {
@@ -129,7 +140,7 @@ impl Layout {
     }
 }
 
-/// Creates the empty sets of both address families.
+/// Creates the empty sets that all interfaces share.
 pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
     let mut messages = Vec::new();
     for family in FAMILIES {
@@ -138,12 +149,10 @@ pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
         let connection = DataType::concatenated(&[address, DataType::PORT, address, DataType::PORT]);
         let dynamic = SetKind::Dynamic { size: MAX_CONNECTIONS };
         let definitions = [
-            (Set::Vips, address, SetKind::Expiring),
             (Set::Balanced, endpoint, SetKind::Expiring),
             (Set::Own, connection, dynamic),
             (Set::Overflow, address, SetKind::Dynamic { size: u16::MAX.into() }),
             (Set::Predecessors, address, SetKind::ExpiringMap(DataType::MAC_ADDRESS)),
-            (Set::Draining, address, SetKind::Expiring),
         ];
         for (set, key, kind) in definitions {
             let id = messages.len() as u32 + 1;
@@ -153,24 +162,30 @@ pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
     messages
 }
 
-/// Creates the chains that sort the segments which arrive on `device`.
+/// Creates the sets and chains that sort the segments which arrive on `device`.
 pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
+    /// The sets are referred to by name, so they can share an ID that the other sets do not have.
+    const SET_ID: u32 = 100;
+
     let base = format!("in_{}", device.name);
     let mut messages = vec![table.device_chain(&base, NetdevHook::Ingress, device.name)];
     for family in FAMILIES {
         let layout = Layout::of(family);
+        let vips = vips_set(family, device.name.as_str());
+        messages.push(table.changing_set(SET_ID, &vips, layout.address, SetKind::Expiring));
+
         let chain = format!("{}_{}", layout.suffix, device.name);
         messages.push(table.chain(&chain));
         messages.extend(sorting_rules(family, device).iter().map(|rule| table.rule(&chain, rule)));
 
-        let to_vip = layout.load_destination(layout.segments()).looked_up_in(&Set::Vips.name(family));
+        let to_vip = layout.load_destination(layout.segments()).looked_up_in(&vips);
         messages.push(table.rule(&base, &to_vip.verdict(Verdict::Goto(&chain))));
-        messages.push(table.rule(&base, &drop_misdirected(family, device, layout.segments())));
+        messages.push(table.rule(&base, &path_mtu_rule(family, device)));
     }
     messages
 }
 
-fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
+fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
     let layout = Layout::of(family);
     let name = |set: Set| set.name(family);
     let vip = || layout.load_destination(layout.segments());
@@ -182,6 +197,8 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
         .looked_up_in(&name(Set::Balanced));
     let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));
+    // A fragment without a TCP header matches neither `own` nor this.
+    let unknown = layout.load_connection(layout.segments(), NetdevHook::Ingress).absent_from(&name(Set::Own));
     [
         // Most segments match this rule, which spares them the other lookups.
         own.verdict(Verdict::Accept),
@@ -189,18 +206,20 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
         balanced.verdict(Verdict::Accept),
         recorded.verdict(Verdict::Accept),
         unrecorded.verdict(Verdict::Accept),
-        forwarding_rule(family, device),
-        drop_misdirected(family, device, unknown_segments(family)),
+        address_to_predecessor(family, device, on_ethernet(unknown)).forward(),
     ]
 }
 
-/// Matches the segments that are not of this node's connections, and have not been forwarded before. A fragment without
-/// a TCP header does not match.
-fn unknown_segments(family: Family) -> Expressions {
+/// Sends the predecessor a copy of an ICMP message about the path MTU, which may concern a connection of either node.
+fn path_mtu_rule(family: Family, device: Device<'_>) -> Expressions {
     let layout = Layout::of(family);
-    let unknown =
-        layout.load_connection(layout.segments(), NetdevHook::Ingress).absent_from(&Set::Own.name(family));
-    unknown.load(Header::Network, layout.ttl, 1).exceeds(&[FORWARDED_TTL])
+    let length = layout.too_big.len() as u32;
+    let too_big = layout.packets(layout.icmp_protocol).load(Header::Transport, 0, length).is(layout.too_big);
+    let to_vip = layout.load_destination(too_big).looked_up_in(&vips_set(family, device.name.as_str()));
+
+    // The destination MAC address decides afterwards whether a VMAC interface receives the message.
+    let saved = on_ethernet(to_vip).save(Header::Link, DESTINATION_MAC, 6);
+    address_to_predecessor(family, device, saved).forward_copy().restore(Header::Link, DESTINATION_MAC, 6)
 }
 
 /// Precedes any use of a MAC address. Without this match, `nft list ruleset` prints a rule that `nft` cannot load again.
@@ -208,22 +227,14 @@ fn on_ethernet(rule: Expressions) -> Expressions {
     rule.load_meta(Meta::InType).is(&libc::ARPHRD_ETHER.to_ne_bytes())
 }
 
-/// Completes a rule so that it drops the `segments` for a draining VIP that are not sent to the interface's own address.
-fn drop_misdirected(family: Family, device: Device<'_>, segments: Expressions) -> Expressions {
-    let draining = Layout::of(family).load_destination(segments).looked_up_in(&Set::Draining.name(family));
-    on_ethernet(draining)
-        .load(Header::Link, DESTINATION_MAC, 6)
-        .differs_from(&device.mac.0)
-        .verdict(Verdict::Drop)
-}
-
-fn forwarding_rule(family: Family, device: Device<'_>) -> Expressions {
+/// Addresses those of the `packets` to the predecessor that have not been forwarded before, and loads the interface.
+fn address_to_predecessor(family: Family, device: Device<'_>, packets: Expressions) -> Expressions {
     /// The offset of the IPv4 header's checksum, which covers the TTL and the protocol as one 16-bit word.
     const CHECKSUM: u32 = 10;
 
     let layout = Layout::of(family);
     let addressed = layout
-        .load_destination(on_ethernet(unknown_segments(family)))
+        .load_destination(packets.load(Header::Network, layout.ttl, 1).exceeds(&[FORWARDED_TTL]))
         .mapped_by(&Set::Predecessors.name(family))
         .store(Header::Link, DESTINATION_MAC, 6)
         .load_constant(&device.mac.0)
@@ -235,7 +246,7 @@ fn forwarding_rule(family: Family, device: Device<'_>) -> Expressions {
             .store_with_checksum(layout.ttl, 2, CHECKSUM),
         Family::V6 => addressed.load_constant(&[FORWARDED_TTL]).store(Header::Network, layout.ttl, 1),
     };
-    marked.load_constant(&device.index.get().to_ne_bytes()).forward()
+    marked.load_constant(&device.index.get().to_ne_bytes())
 }
 
 /// Creates the chain that makes a connection this node's own when it sends a segment other than a reset. A NAT gateway
@@ -248,7 +259,7 @@ pub(super) fn egress_chain(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<
         let from_vip = layout
             .segments()
             .load(Header::Network, layout.source, layout.address.bytes)
-            .looked_up_in(&Set::Vips.name(family));
+            .looked_up_in(&vips_set(family, device.name.as_str()));
         let sent = from_vip.load(Header::Transport, TCP_FLAGS, 1).mask(&[RST]).is(&[0]);
         let recorded = layout.load_connection(sent, NetdevHook::Egress).added_to(&Set::Own.name(family));
         messages.push(table.rule(&chain, &recorded));
@@ -270,4 +281,15 @@ pub(super) fn endpoint_key(endpoint: SocketAddr) -> Vec<u8> {
 
 pub(super) fn connection_key(connection: &Connection) -> Vec<u8> {
     [endpoint_key(connection.remote), endpoint_key(connection.local)].concat()
+}
+
+pub(super) fn parse_address(key: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(key).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from)).ok()
+}
+
+/// Returns the VIP in a [`connection_key`].
+pub(super) fn parse_local_address(key: &[u8]) -> Option<IpAddr> {
+    let (_remote, local) = key.split_at(key.len() / 2);
+    let (address, _port) = local.split_last_chunk::<4>()?;
+    parse_address(address)
 }

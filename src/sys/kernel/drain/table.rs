@@ -1,5 +1,4 @@
-//! The netdev table of `drain_connections` in the kernel. It exists only while an instance drains or forwards, or is
-//! about to forward.
+//! The netdev table of `drain_connections` in the kernel. It exists only while an instance forwards, or is about to.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,15 +6,16 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::errno::Errno;
 use rustc_hash::FxHashSet;
 use tracing::debug;
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
-use vrrpd_proto::drain::{DrainTarget, SavedDrain};
+use vrrpd_proto::drain::{DrainTarget, KernelSupport, SavedDrain};
 use vrrpd_proto::engine::InstanceId;
 
-use super::connections::Connection;
-use super::ruleset::{self, Device, FAMILIES, Set};
+use super::connection::Connection;
+use super::ruleset::{self, Device, FAMILIES, Set, parse_address, vips_set};
 use crate::kernel::nftables::{
     Element, Member, Message, Netdev, Table, Transactions, list_chains, list_elements, may_have_tables,
 };
@@ -37,12 +37,7 @@ pub(super) struct Forwarding {
     pub(super) target: Arc<DrainTarget>,
     pub(super) to: MacAddr,
     pub(super) until: Instant,
-}
-
-/// An instance whose segments are dropped if they are sent to a virtual MAC address.
-pub(super) struct Draining {
-    pub(super) target: Arc<DrainTarget>,
-    pub(super) until: Instant,
+    pub(super) was_draining: bool,
 }
 
 /// What the table should do, by instance.
@@ -50,19 +45,17 @@ pub(super) struct Draining {
 pub(super) struct Policies {
     pub(super) prepared: BTreeMap<InstanceId, Prepared>,
     pub(super) forwarding: BTreeMap<InstanceId, Forwarding>,
-    pub(super) draining: BTreeMap<InstanceId, Draining>,
 }
 
 impl Policies {
     pub(super) fn is_empty(&self) -> bool {
-        self.prepared.is_empty() && self.forwarding.is_empty() && self.draining.is_empty()
+        self.prepared.is_empty() && self.forwarding.is_empty()
     }
 
     fn targets(&self) -> impl Iterator<Item = &DrainTarget> {
         let prepared = self.prepared.values().map(|one| &*one.target);
         let forwarding = self.forwarding.values().map(|one| &*one.target);
-        let draining = self.draining.values().map(|one| &*one.target);
-        prepared.chain(forwarding).chain(draining)
+        prepared.chain(forwarding)
     }
 }
 
@@ -70,11 +63,16 @@ impl Policies {
 pub(super) struct DrainTable {
     name: String,
     kernel: Transactions,
+    /// The names of the interfaces that have chains, as of the last [`Self::prepare`].
+    devices: FxHashSet<String>,
+    /// The VIPs whose connections have been recorded since the table was created. `None` if an earlier process did that.
+    used_vips: Option<FxHashSet<IpAddr>>,
 }
 
 impl DrainTable {
     pub(super) fn open(settings: &FirewallTable) -> io::Result<Self> {
-        Ok(Self { name: table_name(settings), kernel: Transactions::new()? })
+        let kernel = Transactions::new()?;
+        Ok(Self { name: table_name(settings), kernel, devices: FxHashSet::default(), used_vips: None })
     }
 
     fn table(&self) -> Table<'_, Netdev> {
@@ -82,15 +80,28 @@ impl DrainTable {
     }
 
     /// Lets the kernel validate the rules without installing them. That also loads their modules.
-    pub(super) fn check_support(&mut self) -> io::Result<()> {
+    pub(super) fn check_support(&mut self) -> io::Result<KernelSupport> {
         let name = format!("{}_check", self.name);
         let table = Table { family: Netdev, name: &name };
-        let (Some(lo), Some(index)) = (IfName::new("lo"), IfIndex::new(1)) else { return Ok(()) };
+        let (Some(lo), Some(index)) = (IfName::new("lo"), IfIndex::new(1)) else {
+            return Ok(KernelSupport::Full);
+        };
+        let device = Device { name: &lo, index, mac: MacAddr([0; 6]) };
 
         let mut messages = vec![table.create()];
         messages.extend(ruleset::sets(table));
-        messages.extend(ruleset::ingress_chains(table, Device { name: &lo, index, mac: MacAddr([0; 6]) }));
-        self.kernel.check(&messages).map_err(io::Error::other)
+        messages.extend(ruleset::ingress_chains(table, device));
+        let mut with_egress = messages.clone();
+        with_egress.extend(ruleset::egress_chain(table, device));
+        if self.kernel.check(&with_egress).is_ok() {
+            return Ok(KernelSupport::Full);
+        }
+        self.kernel.check(&messages).map_err(|error| {
+            let kind =
+                if error.is(Errno::EPERM) { io::ErrorKind::PermissionDenied } else { io::ErrorKind::Other };
+            io::Error::new(kind, error)
+        })?;
+        Ok(KernelSupport::IngressOnly)
     }
 
     pub(super) fn exists(&mut self) -> bool {
@@ -107,30 +118,46 @@ impl DrainTable {
     pub(super) fn prepare(&mut self, policies: &Policies) -> io::Result<FxHashSet<IpAddr>> {
         let mut messages = Vec::new();
         let mut recorded = FxHashSet::default();
-        let mut devices = FxHashSet::default();
-        if self.exists() {
-            recorded = self.addresses_in(Set::Vips)?;
-            devices = self.devices()?;
-        } else {
+        let exists = self.exists();
+        let is_usable = exists && !self.is_of_version_1_1();
+        if is_usable {
+            self.devices = self.list_devices()?;
+            recorded = self.recorded_vips()?;
+        }
+
+        let mut new_vips = FxHashSet::default();
+        for Forwarding { target, .. } in policies.forwarding.values() {
+            new_vips.extend(target.vips().iter().filter(|vip| !recorded.contains(vip)));
+        }
+
+        // A client may have reused the port of an earlier connection for the predecessor.
+        let has_old_connections = new_vips.iter().any(|vip| self.has_used(*vip));
+        if !is_usable || (has_old_connections && recorded.is_empty()) {
+            messages.extend(exists.then(|| self.table().delete()));
             messages.push(self.table().create());
             messages.extend(ruleset::sets(self.table()));
+            self.devices.clear();
+            self.used_vips = Some(FxHashSet::default());
+        } else if has_old_connections {
+            self.remove_connections(&new_vips)?;
+        }
+        if let Some(used) = &mut self.used_vips {
+            used.extend(&new_vips);
         }
 
         let mut new_devices = Vec::new();
         for target in policies.targets() {
             let device =
                 Device { name: target.interface_name(), index: target.interface(), mac: target.mac() };
-            if devices.insert(device.name.to_string()) {
+            if self.devices.insert(device.name.to_string()) {
                 messages.extend(ruleset::ingress_chains(self.table(), device));
                 new_devices.push(device);
             }
         }
 
-        let mut new_vips = FxHashSet::default();
         for Forwarding { target, until, .. } in policies.forwarding.values() {
-            for &vip in target.vips().iter().filter(|vip| !recorded.contains(vip)) {
-                messages.extend(self.add_vip(Set::Vips, vip, None, *until + RECORDING_MARGIN));
-                new_vips.insert(vip);
+            for &vip in target.vips().iter().filter(|vip| new_vips.contains(vip)) {
+                messages.extend(self.record(target, vip, *until));
             }
         }
         self.commit(&messages)?;
@@ -141,6 +168,40 @@ impl DrainTable {
             }
         }
         Ok(new_vips)
+    }
+
+    /// That version had one set of VIPs for all interfaces, and this further one.
+    fn is_of_version_1_1(&self) -> bool {
+        list_elements(self.table(), "draining_ipv4").is_ok()
+    }
+
+    fn has_used(&self, vip: IpAddr) -> bool {
+        self.used_vips.as_ref().is_none_or(|used| used.contains(&vip))
+    }
+
+    /// Removes the recorded connections of `vips`, whose recording must have ended.
+    fn remove_connections(&mut self, vips: &FxHashSet<IpAddr>) -> io::Result<()> {
+        for family in FAMILIES {
+            let is_selected = |vip: Option<IpAddr>| vip.is_some_and(|vip| vips.contains(&vip));
+            self.remove_elements(&Set::Own.name(family), |key| {
+                is_selected(ruleset::parse_local_address(key))
+            })?;
+            self.remove_elements(&Set::Overflow.name(family), |key| is_selected(parse_address(key)))?;
+        }
+        Ok(())
+    }
+
+    fn remove_elements(&mut self, set: &str, is_selected: impl Fn(&[u8]) -> bool) -> io::Result<()> {
+        // The kernel may list an element twice while rules add others, but removes it only once.
+        let keys: FxHashSet<Vec<u8>> =
+            list_elements(self.table(), set)?.into_iter().map(|one| one.key).collect();
+        let members: Vec<Member> =
+            keys.into_iter().filter(|key| is_selected(key)).map(Member::from).collect();
+        for chunk in members.chunks(CONNECTIONS_PER_TRANSACTION) {
+            let messages: Vec<Message> = self.table().remove(set, chunk).collect();
+            self.commit(&messages)?;
+        }
+        Ok(())
     }
 
     /// Records connections that began before [`Self::prepare`].
@@ -161,28 +222,29 @@ impl DrainTable {
     pub(super) fn set_policies(&mut self, policies: &Policies) -> io::Result<()> {
         let mut messages = Vec::new();
         for family in FAMILIES {
-            for set in [Set::Vips, Set::Balanced, Set::Predecessors, Set::Draining] {
+            for set in [Set::Balanced, Set::Predecessors] {
                 messages.push(self.table().flush(&set.name(family)));
+            }
+            for device in &self.devices {
+                messages.push(self.table().flush(&vips_set(family, device)));
             }
         }
 
         // Instances may share a VIP, but a map has one value for it.
         let mut seen = FxHashSet::default();
-        for Forwarding { target, to, until } in policies.forwarding.values() {
-            let recorded_until = *until + RECORDING_MARGIN;
+        for Forwarding { target, to, until, .. } in policies.forwarding.values() {
             for &vip in target.vips().iter().filter(|vip| seen.insert(**vip)) {
-                messages.extend(self.add_vip(Set::Vips, vip, None, recorded_until));
-                messages.extend(self.add_vip(Set::Predecessors, vip, Some(*to), *until));
+                messages.extend(self.record(target, vip, *until));
+                let member = Member { value: Some(to.0.to_vec()), ..ruleset::address_key(vip).into() };
+                messages.extend(self.add(&Set::Predecessors.name(Family::of(vip)), member, *until));
             }
             for &server in target.balanced() {
-                let member = Member::from(ruleset::endpoint_key(server));
-                messages.extend(self.add(Set::Balanced, Family::of(server.ip()), member, recorded_until));
-            }
-        }
-
-        for Draining { target, until } in policies.draining.values() {
-            for &vip in target.vips() {
-                messages.extend(self.add_vip(Set::Draining, vip, None, *until));
+                let set = Set::Balanced.name(Family::of(server.ip()));
+                messages.extend(self.add(
+                    &set,
+                    ruleset::endpoint_key(server).into(),
+                    *until + RECORDING_MARGIN,
+                ));
             }
         }
         self.commit(&messages)
@@ -190,23 +252,35 @@ impl DrainTable {
 
     /// Returns the VIPs that are no longer sorted, because the set of connections was full.
     pub(super) fn overflowed_vips(&self) -> io::Result<FxHashSet<IpAddr>> {
-        self.addresses_in(Set::Overflow)
+        Ok(self
+            .elements_of(Set::Overflow)?
+            .iter()
+            .filter_map(|element| parse_address(&element.key))
+            .collect())
     }
 
-    fn add_vip(&self, set: Set, vip: IpAddr, mac: Option<MacAddr>, until: Instant) -> Vec<Message> {
-        let member = Member { value: mac.map(|mac| mac.0.to_vec()), ..ruleset::address_key(vip).into() };
-        self.add(set, Family::of(vip), member, until)
+    /// Makes the rules record the connections of a VIP that is forwarded until the given time.
+    fn record(&self, target: &DrainTarget, vip: IpAddr, until: Instant) -> Vec<Message> {
+        let set = vips_set(Family::of(vip), target.interface_name().as_str());
+        self.add(&set, ruleset::address_key(vip).into(), until + RECORDING_MARGIN)
     }
 
     /// Adds one element that expires at `until`.
-    fn add(&self, set: Set, family: Family, member: Member, until: Instant) -> Vec<Message> {
+    fn add(&self, set: &str, member: Member, until: Instant) -> Vec<Message> {
         // A timeout of 0 would mean that the element never expires, and the kernel rounds down to its tick.
         let timeout = until.since(now()).max(Duration::from_millis(20));
-        self.table().add(&set.name(family), &[Member { timeout: Some(timeout), ..member }]).collect()
+        self.table().add(set, &[Member { timeout: Some(timeout), ..member }]).collect()
     }
 
-    fn addresses_in(&self, set: Set) -> io::Result<FxHashSet<IpAddr>> {
-        Ok(self.elements_of(set)?.iter().filter_map(|element| parse_address(&element.key)).collect())
+    fn recorded_vips(&self) -> io::Result<FxHashSet<IpAddr>> {
+        let mut vips = FxHashSet::default();
+        for device in &self.devices {
+            for family in FAMILIES {
+                let elements = list_elements(self.table(), &vips_set(family, device))?;
+                vips.extend(elements.iter().filter_map(|element| parse_address(&element.key)));
+            }
+        }
+        Ok(vips)
     }
 
     fn elements_of(&self, set: Set) -> io::Result<Vec<Element>> {
@@ -217,8 +291,7 @@ impl DrainTable {
         Ok(elements)
     }
 
-    /// Returns the names of the interfaces that have chains.
-    fn devices(&self) -> io::Result<FxHashSet<String>> {
+    fn list_devices(&self) -> io::Result<FxHashSet<String>> {
         let mut chains = list_chains()?;
         chains.retain(|chain| chain.table == self.name && i32::from(chain.family) == libc::NFPROTO_NETDEV);
         Ok(chains.into_iter().filter_map(|chain| chain.base?.device).collect())
@@ -231,10 +304,6 @@ impl DrainTable {
 
 fn table_name(settings: &FirewallTable) -> String {
     format!("{}_drain", settings.name)
-}
-
-fn parse_address(key: &[u8]) -> Option<IpAddr> {
-    <[u8; 4]>::try_from(key).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from)).ok()
 }
 
 /// Returns the VIPs that the rules of an earlier VRRP process still forward.

@@ -30,6 +30,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 use self::entry::Entry;
 use self::tables::{FAMILIES, Tables};
 use self::thread::{Change, FirewallThread};
+use self::wanted::Owner;
 use super::drain::{DrainReport, RuleChange};
 use super::nftables::may_have_tables;
 use super::{now, or_pending, sleep_until};
@@ -91,12 +92,19 @@ impl Firewall {
     }
 
     /// Drops the TCP resets and ICMP errors with which the kernel refuses connections to the addresses of instance `id`.
-    pub fn drop_refusals(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) {
-        self.enqueue(Change::DropRefusals(id, addresses));
+    pub fn drop_refusals(&mut self, id: InstanceId, addresses: &[InterfaceAddress]) {
+        let addresses = addresses.iter().map(|placed| placed.address.prefix.address()).collect();
+        self.enqueue(Change::DropRefusals(Owner::Handover(id), addresses));
     }
 
     pub fn stop_dropping_refusals(&mut self, id: InstanceId) {
-        self.enqueue(Change::StopDroppingRefusals(id));
+        self.enqueue(Change::StopDroppingRefusals(Owner::Handover(id)));
+    }
+
+    /// Like [`Self::drop_refusals`] for a drain, which can follow a handover. An empty list ends it.
+    pub fn set_drain_refusals(&mut self, id: InstanceId, vips: Vec<IpAddr>) {
+        self.enqueue(Change::StopDroppingRefusals(Owner::Drain(id)));
+        self.enqueue(Change::DropRefusals(Owner::Drain(id), vips));
     }
 
     /// Tests whether the kernel accepts the rules of `drain_connections`. [`Self::take_drain_report`] has the result.

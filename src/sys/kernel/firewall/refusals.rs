@@ -1,6 +1,6 @@
 //! The rules that keep the kernel from refusing connections to the VIPs of a master that waits for its successor
-//! (`fast_handover`). The service may already have stopped. A client that gets no answer tries again, and reaches the
-//! successor.
+//! (`fast_handover`, `drain_connections`). The service may already have stopped. A client that gets no answer tries again,
+//! and reaches the successor.
 
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;

@@ -31,8 +31,8 @@ pub(super) enum Change {
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
     DropTcp(Vec<IpAddr>),
     StopDroppingTcp,
-    DropRefusals(InstanceId, Arc<[InterfaceAddress]>),
-    StopDroppingRefusals(InstanceId),
+    DropRefusals(Owner, Vec<IpAddr>),
+    StopDroppingRefusals(Owner),
     CheckDrainSupport,
     Drain(InstanceId, RuleChange),
     LoadModule,
@@ -149,6 +149,7 @@ impl Thread {
                     }
                     self.drains.apply();
                     self.progress.send_modify(|progress| progress.done += 1);
+                    self.drains.record_leftovers();
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),
                 () = or_pending(drain_check) => {
@@ -185,13 +186,12 @@ impl Thread {
                 }
             }
             Change::StopDroppingTcp => self.tables.wanted.unwant_all(&Owner::Reset),
-            Change::DropRefusals(id, addresses) => {
-                let owner = Owner::Handover(id);
-                for placed in addresses.iter() {
-                    self.tables.wanted.want(Entry::HandedOver(placed.address.prefix.address()), &owner);
+            Change::DropRefusals(owner, addresses) => {
+                for address in addresses {
+                    self.tables.wanted.want(Entry::HandedOver(address), &owner);
                 }
             }
-            Change::StopDroppingRefusals(id) => self.tables.wanted.unwant_all(&Owner::Handover(id)),
+            Change::StopDroppingRefusals(owner) => self.tables.wanted.unwant_all(&owner),
             Change::CheckDrainSupport => self.drains.check_support(),
             Change::Drain(id, change) => self.drains.change(id, change),
             // Any query makes the kernel load the module.

@@ -15,6 +15,8 @@ pub(super) enum Owner {
     Vmac(IfName),
     /// An instance's wait for its successor.
     Handover(InstanceId),
+    /// A draining instance's wait for its successor.
+    Drain(InstanceId),
     /// The reset of TCP connections on VIPs that are leaving.
     Reset,
 }

@@ -15,9 +15,8 @@ const FIRST: u32 = 1;
 const SECOND: u32 = 2;
 /// `NFT_REG32_00`: the first 4-byte register. These overlay the 16-byte registers.
 const SMALL: u32 = 8;
-/// `NFT_CMP_EQ`, `NFT_CMP_NEQ` and `NFT_CMP_GT`.
+/// `NFT_CMP_EQ` and `NFT_CMP_GT`.
 const EQUAL: u32 = 0;
-const NOT_EQUAL: u32 = 1;
 const GREATER: u32 = 4;
 
 /// The packet header that a payload offset refers to (`NFT_PAYLOAD_*_HEADER`).
@@ -124,11 +123,6 @@ impl Expressions {
         self.compare(SECOND, EQUAL, value)
     }
 
-    /// Matches if the first nftables register differs from `value`.
-    pub(crate) fn differs_from(self, value: &[u8]) -> Self {
-        self.compare(FIRST, NOT_EQUAL, value)
-    }
-
     /// Matches if the first nftables register is greater than `value`.
     pub(crate) fn exceeds(self, value: &[u8]) -> Self {
         self.compare(FIRST, GREATER, value)
@@ -201,7 +195,17 @@ impl Expressions {
 
     /// Writes `length` bytes of the first nftables register to `offset` in a packet header.
     pub(crate) fn store(self, header: Header, offset: u32, length: u32) -> Self {
-        self.expression("payload", |data| data.numbers(&store_operands(header, offset, length)))
+        self.expression("payload", |data| data.numbers(&store_operands(FIRST, header, offset, length)))
+    }
+
+    /// Saves part of a packet header in the second nftables register, for [`Self::restore`].
+    pub(crate) fn save(self, header: Header, offset: u32, length: u32) -> Self {
+        self.load_into(SECOND, header, offset, length)
+    }
+
+    /// Writes back what [`Self::save`] has saved.
+    pub(crate) fn restore(self, header: Header, offset: u32, length: u32) -> Self {
+        self.expression("payload", |data| data.numbers(&store_operands(SECOND, header, offset, length)))
     }
 
     /// Like [`Self::store`] for the IPv4 header, whose checksum at the offset `checksum` is updated.
@@ -210,13 +214,18 @@ impl Expressions {
         const INTERNET_CHECKSUM: u32 = 1;
         let update = [(nfta::PAYLOAD_CSUM_TYPE, INTERNET_CHECKSUM), (nfta::PAYLOAD_CSUM_OFFSET, checksum)];
         self.expression("payload", |data| {
-            data.numbers(&store_operands(Header::Network, offset, length)).numbers(&update)
+            data.numbers(&store_operands(FIRST, Header::Network, offset, length)).numbers(&update)
         })
     }
 
     /// Sends the frame through the interface in the first nftables register, instead of receiving it.
     pub(crate) fn forward(self) -> Self {
         self.expression("fwd", |data| data.number(nfta::FWD_SREG_DEV, FIRST))
+    }
+
+    /// Sends a copy of the frame through the interface in the first nftables register.
+    pub(crate) fn forward_copy(self) -> Self {
+        self.expression("dup", |data| data.number(nfta::DUP_SREG_DEV, FIRST))
     }
 
     /// Counts the packets that reach this point.
@@ -243,9 +252,9 @@ impl Expressions {
     }
 }
 
-fn store_operands(header: Header, offset: u32, length: u32) -> [(u16, u32); 4] {
+fn store_operands(register: u32, header: Header, offset: u32, length: u32) -> [(u16, u32); 4] {
     [
-        (nfta::PAYLOAD_SREG, FIRST),
+        (nfta::PAYLOAD_SREG, register),
         (nfta::PAYLOAD_BASE, header as u32),
         (nfta::PAYLOAD_OFFSET, offset),
         (nfta::PAYLOAD_LEN, length),

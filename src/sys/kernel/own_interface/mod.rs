@@ -23,7 +23,6 @@ use vrrpd_proto::track::{Link, Stacking, StackingKind};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::address::{AddressError, Addresses};
-use super::drain::arp;
 use super::netlink::{NetlinkError, Requests, link_of, request_link, request_link_by_name};
 use super::promote_secondaries;
 use super::sysctl::{ChangedSetting, RpFilterWatch, Settings, UnmetSetting};
@@ -134,21 +133,9 @@ impl OwnInterfaces {
         promote_secondaries::demote(of, &mut self.settings);
     }
 
-    /// Keeps the VIPs that a drain adds to `lo` out of ARP, until [`Self::stop_hiding_loopback`].
-    ///
-    /// # Errors
-    /// A sysctl cannot be set. None has been changed.
-    pub fn hide_loopback(&mut self) -> io::Result<()> {
-        arp::hide_loopback(&mut self.settings).map_err(io::Error::other)
-    }
-
-    /// Whether this process or an earlier one has changed sysctls in [`Self::hide_loopback`].
-    pub fn is_hiding_loopback(&self) -> bool {
-        arp::is_hiding(&self.settings)
-    }
-
-    pub fn stop_hiding_loopback(&mut self) {
-        arp::restore(&mut self.settings);
+    /// Restores the ARP sysctls that a drain of version 1.1.0 has changed. Its VIPs must no longer be local addresses.
+    pub fn restore_drain_sysctls(&mut self) {
+        self.settings.release("drain_connections on lo");
     }
 
     /// Creates a VMAC or ipvlan interface, or repairs an existing one. An interface with the same parent and MAC

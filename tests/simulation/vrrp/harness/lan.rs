@@ -445,7 +445,7 @@ impl Monitor {
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Tapped
-            | lan::Cause::Counted
+            | lan::Cause::Drain
             | lan::Cause::Etcd
             | lan::Cause::Command
             | lan::Cause::LinkGone

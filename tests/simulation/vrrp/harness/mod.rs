@@ -6,6 +6,7 @@
 pub(crate) mod client;
 pub(crate) mod conf;
 mod down_timer;
+pub(crate) mod drain;
 pub(crate) mod faults;
 pub(crate) mod groups;
 pub(crate) mod handover;

@@ -35,7 +35,7 @@ fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
             Slice::Block(_, addresses) => ("block", 0..addresses.len()),
             Slice::Unblock(_, addresses) => ("unblock", 0..addresses.len()),
             Slice::Probe(_) => ("probe", 0..0),
-            Slice::SweepFirewall => ("sweep", 0..0),
+            Slice::SweepFirewall | Slice::SweepDrains => ("sweep", 0..0),
             Slice::Add(_, _, range) => ("add", range),
             Slice::Remove(_, _, range) => ("remove", range),
             Slice::AddRouting(_, _, range) => ("route", range),

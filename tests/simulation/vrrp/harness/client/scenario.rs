@@ -37,6 +37,12 @@ pub(crate) enum Event {
     LinkUp,
     /// The clients lose their neighbor cache entries.
     Resolve,
+    /// The VRRP process is replaced, as in an upgrade or after a crash.
+    Upgrade,
+    /// The daemon reloads an unchanged configuration.
+    Reload,
+    /// Another program deletes the first VIP.
+    DeleteVip,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -123,7 +129,7 @@ impl Scenario {
 
     /// Starts the nodes one after another, and applies the earlier event. No election is called meanwhile, so
     /// the timers of both runs are still in phase afterwards.
-    fn start_cluster(&self, has_keyword: bool) -> Lan<Record> {
+    pub(crate) fn start_cluster(&self, has_keyword: bool) -> Lan<Record> {
         let nodes = 0..self.site.priorities.len();
         let models = nodes.clone().map(|node| model(&self.site.configuration(node, has_keyword)));
         let mut lan = Lan::new(wire(models).unwrap(), self.seed, Record::default()).unwrap();
@@ -149,7 +155,7 @@ impl Scenario {
         lan
     }
 
-    fn apply(&self, lan: &mut Lan<Record>, node: usize, event: Event) {
+    pub(crate) fn apply(&self, lan: &mut Lan<Record>, node: usize, event: Event) {
         // An event has no effect on a node that is not running, for example.
         let result = self.try_apply(lan, node, event);
         assert!(matches!(result, Ok(()) | Err(Error::WrongState(..))), "{result:?}");
@@ -179,6 +185,10 @@ impl Scenario {
             Event::PowerLoss => lan.crash(node),
             Event::LinkDown => lan.set_link(node, &eth0, false),
             Event::LinkUp => lan.set_link(node, &eth0, true),
+            Event::Upgrade if lan.hosts()[node].is_stopping() => Ok(()),
+            Event::Upgrade => lan.upgrade(node),
+            Event::Reload => lan.reload(node, lan.hosts()[node].model().clone()),
+            Event::DeleteVip => lan.remove_address(node, self.site.vips()[0]),
             // Whether a client's own request is lost has nothing to do with the keyword.
             Event::Resolve if self.site.loss > 0 => Ok(()),
             Event::Resolve => {
@@ -214,7 +224,7 @@ impl Scenario {
 
 impl NodeEvent {
     /// Returns a random event, which often undoes the `last` one.
-    fn generate(random: &mut Random, site: &Site, last: Option<Self>) -> Self {
+    pub(crate) fn generate(random: &mut Random, site: &Site, last: Option<Self>) -> Self {
         if let Some(Self { node, event }) = last
             && let Some(event) = event.opposite()
             && random.chance(500)

@@ -57,7 +57,7 @@ impl Cause {
             | lan::Cause::Service
             | lan::Cause::NeighborMessage
             | lan::Cause::Tapped
-            | lan::Cause::Counted
+            | lan::Cause::Drain
             | lan::Cause::Etcd => Self::Script,
             lan::Cause::Reload | lan::Cause::Command => Self::Reload,
             lan::Cause::Stop => Self::Stop,

@@ -1,0 +1,201 @@
+//! The old master's part: it keeps its connections until the last one has closed, and tells its successor so.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::action::{ConnectionCount, CountTarget, DrainAction};
+use super::forwarding::ANSWER_TIMEOUT;
+use super::settings::DrainSettings;
+use super::signal::{Signal, SignalKind};
+use super::status::DrainStatus;
+use super::warning::DrainWarning;
+use crate::engine::Action;
+
+/// How long before the kernel ends a drain its connections are reset, which needs the VIPs as source addresses.
+pub(super) const RESET_MARGIN: Duration = Duration::from_millis(250);
+/// How long after the successor's first advert new connections can still arrive here.
+const SETTLE_TIME: Duration = Duration::from_millis(500);
+/// How long after the successor's priority 0 a shutdown waits for its next advert, which follows in an election call.
+const RESIGNATION_MARGIN: Duration = Duration::from_millis(250);
+
+/// The drain of one instance.
+#[derive(Debug)]
+pub(super) struct Drain {
+    settings: DrainSettings,
+    began: Instant,
+    /// When the kernel stops accepting segments for the VIPs.
+    until: Instant,
+    /// When a shutdown ends the drain.
+    stop_deadline: Option<Instant>,
+    /// When the drain ends unless a master advertises. It applies before the takeover, and during a shutdown.
+    advert_deadline: Option<Instant>,
+    /// From when the successor receives all new connections. `None` until another node has taken over.
+    settled_at: Option<Instant>,
+    /// The successor's latest query.
+    query: Option<Signal>,
+    connections: Option<u64>,
+    /// The warnings of the latest count.
+    found: Vec<DrainWarning>,
+}
+
+/// When and why a drain ends at the latest.
+pub(super) struct Limit {
+    pub(super) at: Instant,
+    pub(super) why: &'static str,
+}
+
+impl Drain {
+    /// `successor_timeout` is set if no other node has advertised yet.
+    pub(super) fn begin(
+        now: Instant,
+        settings: DrainSettings,
+        until: Instant,
+        successor_timeout: Option<Duration>,
+        out: &mut Vec<Action>,
+    ) -> Self {
+        let target = settings.target();
+        if successor_timeout.is_some() {
+            out.push(settings.action(DrainAction::DropRefusals(target.clone())));
+        }
+        out.push(settings.action(DrainAction::Keep { target: target.clone(), until }));
+        Self {
+            settings,
+            began: now,
+            until,
+            stop_deadline: None,
+            advert_deadline: successor_timeout.map(|timeout| now + timeout),
+            settled_at: successor_timeout.is_none().then_some(now + SETTLE_TIME),
+            query: None,
+            connections: None,
+            found: Vec::new(),
+        }
+    }
+
+    /// Removes the drain from the kernel.
+    pub(super) fn release(&self, out: &mut Vec<Action>) {
+        out.push(self.settings.action(DrainAction::Release(self.settings.target().clone())));
+        if self.settled_at.is_none() {
+            out.push(self.settings.action(DrainAction::StopDroppingRefusals));
+        }
+    }
+
+    /// Ends the drain while another node may be MASTER, and lets that node stop forwarding.
+    pub(super) fn end(self, resets: bool, out: &mut Vec<Action>) {
+        if resets {
+            out.push(self.settings.action(DrainAction::Reset(self.settings.target().clone())));
+        }
+        self.release(out);
+        if let Some(query) = self.query {
+            out.push(self.settings.signal(query.sender, query.cookie, SignalKind::NotDraining));
+        }
+    }
+
+    pub(super) fn settings(&self) -> &DrainSettings {
+        &self.settings
+    }
+
+    pub(super) fn until(&self) -> Instant {
+        self.until
+    }
+
+    pub(super) fn settled_at(&self) -> Option<Instant> {
+        self.settled_at
+    }
+
+    /// Returns until when the successor's first query can be expected. `None` if it has arrived.
+    pub(super) fn first_query_deadline(&self) -> Option<Instant> {
+        if self.query.is_some() { None } else { self.settled_at.or(self.advert_deadline) }
+    }
+
+    /// Limits the drain, because a node that is stopping cannot replace a master that fails.
+    pub(super) fn begin_stop(&mut self, now: Instant, deadline: Instant) {
+        self.stop_deadline = Some(deadline);
+        self.advert_deadline.get_or_insert(now + self.settings.master_down_interval());
+    }
+
+    pub(super) fn needs_adverts(&self) -> bool {
+        self.advert_deadline.is_some()
+    }
+
+    /// Records that another node is MASTER, and must advertise within `master_down_interval`.
+    pub(super) fn record_master(
+        &mut self,
+        now: Instant,
+        master_down_interval: Duration,
+        out: &mut Vec<Action>,
+    ) {
+        self.advert_deadline = self.stop_deadline.map(|_| now + master_down_interval);
+        if self.settled_at.is_none() {
+            self.settled_at = Some(now + SETTLE_TIME);
+            out.push(self.settings.action(DrainAction::StopDroppingRefusals));
+        }
+    }
+
+    /// Records a priority 0 advert. A third node that takes over would not forward to this one.
+    pub(super) fn record_resignation(&mut self, now: Instant) {
+        if self.settled_at.is_some()
+            && let Some(deadline) = &mut self.advert_deadline
+        {
+            *deadline = (*deadline).min(now + RESIGNATION_MARGIN);
+        }
+    }
+
+    pub(super) fn record_query(&mut self, now: Instant, query: Signal, out: &mut Vec<Action>) {
+        self.query = Some(query);
+        // The successor's first advert may have been lost.
+        if self.settled_at.is_none() {
+            self.record_master(now, self.settings.master_down_interval(), out);
+        }
+    }
+
+    pub(super) fn count_target(&self) -> CountTarget {
+        let (instance, target) = (self.settings.id(), self.settings.target().clone());
+        CountTarget { instance, target, has_successor: self.settled_at.is_some() }
+    }
+
+    /// Records the result of a count that began at `started`. Returns whether the drain is complete.
+    pub(super) fn record_count(&mut self, started: Instant, count: ConnectionCount) -> bool {
+        if started < self.began {
+            return false;
+        }
+        self.connections = Some(count.connections);
+        self.found = count.warnings;
+        count.connections == 0 && self.settled_at.is_some_and(|at| at <= started)
+    }
+
+    /// Returns the gravest reason why connections break. Until the successor has sent a query, its kernel is assumed
+    /// to be like this node's, which `has_egress_hook` describes.
+    pub(super) fn warning(&self, now: Instant, has_egress_hook: bool) -> Option<DrainWarning> {
+        let continues_source_nat = match self.query {
+            Some(query) => query.kind == SignalKind::Query { has_egress_hook: true },
+            None => has_egress_hook,
+        };
+        let mut found = self.found.clone();
+        found.retain(|warning| !(continues_source_nat && matches!(warning, DrainWarning::SourceNat(_))));
+
+        let is_query_overdue =
+            self.query.is_none() && self.settled_at.is_some_and(|at| at + ANSWER_TIMEOUT <= now);
+        if is_query_overdue && self.connections > Some(0) {
+            found.push(DrainWarning::Unconfirmed);
+        }
+        found.into_iter().min_by_key(|warning| warning.is_partial())
+    }
+
+    pub(super) fn limit(&self) -> Limit {
+        let mut limit = Limit { at: self.until - RESET_MARGIN, why: "the time is up" };
+        if let Some(at) = self.stop_deadline.filter(|at| *at <= self.until) {
+            limit = Limit { at: at - RESET_MARGIN, why: "the daemon is stopping" };
+        }
+        match self.advert_deadline.filter(|at| *at < limit.at) {
+            Some(at) if self.settled_at.is_none() => Limit { at, why: "no other node took over" },
+            Some(at) => Limit { at, why: "the daemon is stopping, and no master is left" },
+            None => limit,
+        }
+    }
+
+    pub(super) fn status(&self) -> DrainStatus {
+        let until = self.until.min(self.stop_deadline.unwrap_or(Instant::MAX));
+        DrainStatus::Draining { until, connections: self.connections }
+    }
+}

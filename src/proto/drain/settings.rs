@@ -1,0 +1,82 @@
+//! What a drain or a forwarding needs to know about its instance.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::units::{AdvertInterval, Family, MacAddr, Vrid, master_down};
+
+use super::action::DrainAction;
+use super::signal::{OutgoingSignal, Signal, SignalKind};
+use super::target::DrainTarget;
+use crate::engine::Action;
+use crate::vrrp::{Election, InstanceId};
+
+/// The settings of an instance at the time of a move. A reload does not change a drain that has begun.
+#[derive(Clone, Debug)]
+pub(crate) struct DrainSettings {
+    id: InstanceId,
+    name: Arc<str>,
+    family: Family,
+    vrid: Vrid,
+    target: Arc<DrainTarget>,
+    time: Duration,
+    has_reset_connections: bool,
+    master_down_interval: Duration,
+}
+
+impl DrainSettings {
+    /// Returns `None` if the instance does not have `drain_connections`.
+    pub(crate) fn new(id: InstanceId, election: &Election, target: DrainTarget) -> Option<Self> {
+        let instance = election.settings();
+        Some(Self {
+            id,
+            name: instance.name.as_str().into(),
+            family: instance.family,
+            vrid: instance.vrid,
+            target: Arc::new(target),
+            time: instance.drain_connections?,
+            has_reset_connections: instance.reset_connections,
+            master_down_interval: Self::master_down_interval_of(election, election.master_interval()),
+        })
+    }
+
+    /// Returns how long `election` would wait as a backup for the next advert of a master with `interval`.
+    pub(crate) fn master_down_interval_of(election: &Election, interval: AdvertInterval) -> Duration {
+        let instance = election.settings();
+        master_down(instance.priority, interval, instance.down_timer_adverts)
+    }
+
+    pub(super) fn id(&self) -> InstanceId {
+        self.id
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn target(&self) -> &Arc<DrainTarget> {
+        &self.target
+    }
+
+    /// Returns the argument of `drain_connections`.
+    pub(super) fn time(&self) -> Duration {
+        self.time
+    }
+
+    pub(super) fn has_reset_connections(&self) -> bool {
+        self.has_reset_connections
+    }
+
+    pub(super) fn master_down_interval(&self) -> Duration {
+        self.master_down_interval
+    }
+
+    pub(super) fn action(&self, action: DrainAction) -> Action {
+        Action::Drain(self.id, action)
+    }
+
+    pub(super) fn signal(&self, to: MacAddr, cookie: u32, kind: SignalKind) -> Action {
+        let signal = Signal { sender: self.target.mac(), family: self.family, vrid: self.vrid, cookie, kind };
+        self.action(DrainAction::Signal(OutgoingSignal { interface: self.target.interface(), to, signal }))
+    }
+}

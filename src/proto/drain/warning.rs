@@ -1,0 +1,69 @@
+//! The reasons for which connections break in a planned move, although the instance has `drain_connections`.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+
+use serde::{Deserialize, Serialize};
+
+/// Why a node does not drain, or does not drain all connections. It is displayed as a sentence without a full stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DrainWarning {
+    /// The kernel rejects the rules.
+    Unavailable,
+    /// The kernel has rejected a route, rule or address of the drain.
+    Rejected,
+    /// The segments that arrive for this VIP are no longer routed to this host.
+    NotDelivered(IpAddr),
+    /// This client was reachable only while the node was MASTER.
+    NoRoute(IpAddr),
+    /// DNAT forwards this port to a server whose replies go to the new master.
+    PortForward(SocketAddr),
+    /// SNAT translates connections to this VIP. The new master continues them itself, which needs the egress hook.
+    SourceNat(IpAddr),
+    /// `br_netfilter` on the new master translates the segments for this port before they can be forwarded.
+    BridgedNat(SocketAddr),
+    SuccessorLacksKeyword,
+    SuccessorCannotForward,
+    /// The new master has sent no query. It may still forward, because version 1.1.0 does so without asking.
+    Unconfirmed,
+}
+
+impl DrainWarning {
+    /// Whether the node goes on draining.
+    pub fn is_partial(self) -> bool {
+        matches!(self, Self::BridgedNat(_) | Self::Unconfirmed)
+    }
+}
+
+impl fmt::Display for DrainWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.is_partial() {
+            f.write_str("TCP connections to this node will break: it does not drain, because ")?;
+        }
+        match self {
+            Self::Unavailable => f.write_str("its kernel rejects the nftables rules of `drain_connections`"),
+            Self::Rejected => f.write_str("its kernel has rejected a route of the drain; the log has the error"),
+            Self::NotDelivered(vip) => write!(f, "its routing rules no longer accept segments for {vip}"),
+            Self::NoRoute(client) => write!(f, "it has no route to the client {client} without the VIP"),
+            Self::PortForward(port) => {
+                write!(f, "it forwards {port} to a server whose replies go to the new master")
+            }
+            Self::SourceNat(vip) => {
+                write!(f, "it translates connections to {vip}, and a drain would reset those before Linux 5.16")
+            }
+            Self::SuccessorLacksKeyword => f.write_str("the new master lacks `drain_connections`"),
+            Self::SuccessorCannotForward => {
+                f.write_str("the new master cannot forward them; its log has the reason")
+            }
+            Self::BridgedNat(port) => write!(
+                f,
+                "TCP connections to {port} will break, because a port that NAT publishes on a bridge with \
+                 br_netfilter cannot be drained"
+            ),
+            Self::Unconfirmed => f.write_str(
+                "TCP connections to this node may break, because the new master has not confirmed that it forwards \
+                 them; it may lack `drain_connections`, or run keepalived or vrrpd 1.1.0",
+            ),
+        }
+    }
+}

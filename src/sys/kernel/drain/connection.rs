@@ -1,0 +1,10 @@
+//! Identifies a TCP connection to a VIP.
+
+use std::net::SocketAddr;
+
+/// The addresses of a TCP connection as they appear on the VIP's link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Connection {
+    pub(super) remote: SocketAddr,
+    pub(super) local: SocketAddr,
+}

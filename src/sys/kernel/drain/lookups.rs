@@ -1,0 +1,115 @@
+//! Asks the kernel how it would treat the segments of a draining node's connections.
+
+use std::io;
+use std::net::IpAddr;
+
+use netlink_packet_route::link::{InfoBridge, InfoData, LinkAttribute, LinkInfo};
+use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
+use rustc_hash::FxHashMap;
+use vrrpd_host::netlink::RouteNetlinkMessage::{GetRoute, NewLink, NewRoute};
+use vrrpd_model::config::Prefix;
+use vrrpd_model::units::{Family, IfIndex};
+
+use crate::kernel::netlink::{Requests, request_link};
+use crate::kernel::{route, sysctl};
+
+/// Where this host sends the packets for an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Path {
+    Local,
+    /// The address is on the link of this interface.
+    OnLink(IfIndex),
+    /// A router on the link of this interface gets the packets.
+    Router(IfIndex),
+    NoRoute,
+    /// A route rejects the packets on purpose, as for a banned client, or the lookup has failed.
+    Other,
+}
+
+/// A netlink socket, with the routes that it has looked up.
+pub(super) struct Lookups {
+    requests: Requests,
+    paths: FxHashMap<(Option<IpAddr>, IpAddr), Path>,
+}
+
+impl Lookups {
+    pub(super) fn new() -> io::Result<Self> {
+        Ok(Self { requests: Requests::new()?, paths: FxHashMap::default() })
+    }
+
+    /// Returns the path of the packets that this host sends to `destination`.
+    pub(super) fn path(&mut self, source: Option<IpAddr>, destination: IpAddr) -> Path {
+        let look_up = || match self.requests.get(GetRoute(lookup(source, destination))) {
+            Ok(NewRoute(route)) => path_of(&route),
+            Err(error) if error.kind() == io::ErrorKind::NetworkUnreachable => Path::NoRoute,
+            Ok(_) | Err(_) => Path::Other,
+        };
+        *self.paths.entry((source, destination)).or_insert_with(look_up)
+    }
+
+    /// Whether a segment from `client` to `vip` that arrives on `interface` is delivered to this host.
+    pub(super) fn is_delivered(&mut self, interface: IfIndex, client: IpAddr, vip: IpAddr) -> bool {
+        let mut request = lookup(Some(client), vip);
+        request.attributes.push(RouteAttribute::Iif(interface.get()));
+        request.attributes.push(RouteAttribute::IpProto(libc::IPPROTO_TCP as u8));
+        matches!(self.requests.get(GetRoute(request)), Ok(NewRoute(route)) if route.header.kind == RouteType::Local)
+    }
+
+    /// Whether `interface` is a bridge whose ports pass their packets through NAT, ahead of the bridge's own ingress hook.
+    pub(super) fn has_bridge_netfilter(&mut self, interface: IfIndex, family: Family) -> bool {
+        let tables = if family == Family::V4 { "iptables" } else { "ip6tables" };
+        // The sysctl exists only while br_netfilter is loaded.
+        let Ok(for_all_bridges) = sysctl::read(&format!("net/bridge/bridge-nf-call-{tables}")) else {
+            return false;
+        };
+        let for_this_bridge = if family == Family::V4 {
+            InfoBridge::NfCallIpTables(true)
+        } else {
+            InfoBridge::NfCallIp6Tables(true)
+        };
+        self.bridge_options(interface)
+            .is_some_and(|options| for_all_bridges != "0" || options.contains(&for_this_bridge))
+    }
+
+    fn bridge_options(&mut self, interface: IfIndex) -> Option<Vec<InfoBridge>> {
+        let NewLink(link) = self.requests.get(request_link(interface)).ok()? else { return None };
+        for attribute in link.attributes {
+            let LinkAttribute::LinkInfo(infos) = attribute else { continue };
+            for info in infos {
+                if let LinkInfo::Data(InfoData::Bridge(options)) = info {
+                    return Some(options);
+                }
+            }
+        }
+        None
+    }
+}
+
+fn lookup(source: Option<IpAddr>, destination: IpAddr) -> RouteMessage {
+    let mut request = route::lookup(destination);
+    if let Some(source) = source {
+        request.header.source_prefix_length = Prefix::host(source).length();
+        request.attributes.push(RouteAttribute::Source(source.into()));
+    }
+    request
+}
+
+fn path_of(route: &RouteMessage) -> Path {
+    if route.header.kind == RouteType::Local {
+        return Path::Local;
+    }
+    let mut interface = None;
+    let mut has_router = false;
+    for attribute in &route.attributes {
+        match attribute {
+            RouteAttribute::Oif(index) => interface = IfIndex::new(*index),
+            RouteAttribute::Gateway(_) | RouteAttribute::Via(_) => has_router = true,
+            _ => {}
+        }
+    }
+    match interface {
+        Some(interface) if has_router => Path::Router(interface),
+        Some(interface) => Path::OnLink(interface),
+        None => Path::Other,
+    }
+}
