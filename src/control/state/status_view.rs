@@ -38,7 +38,7 @@ impl<'a> StatusView<'a> {
                 let (address, priority) = status.master?;
                 (Some(address), priority)
             }
-            (State::Fault, Adverts::From(address, priority)) => (Some(address), priority),
+            (State::Init | State::Fault, Adverts::From(address, priority)) => (Some(address), priority),
             (State::Init | State::Fault, _) => return None,
         };
         Some(Master { address, priority: priority.get(), is_self: self.is_master() })

@@ -28,6 +28,12 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
         summary.extend((number > 0).then(|| format!("{number} {state}")));
         performance_data += &format!(" {state}={number}");
     }
+    let in_init = node.instances.iter().filter(|instance| instance.state == InstanceState::Init);
+    let stopping = in_init.clone().filter(|instance| instance.reason == "stop").count();
+    let starting = in_init.count() - stopping;
+    summary.extend((starting > 0).then(|| format!("{starting} starting")));
+    summary.extend((stopping > 0).then(|| format!("{stopping} stopping")));
+
     if !node.virtual_servers.is_empty() {
         summary.push(count(node.virtual_servers.len(), "virtual server"));
         let reals = node.virtual_servers.iter().flat_map(|server| &server.real_servers);

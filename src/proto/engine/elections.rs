@@ -396,12 +396,10 @@ impl Elections {
         }
 
         match recipient {
-            Recipient::Slot(slot) if self.vmac_wait.includes(slot) => {
-                if self.instances[slot].is_advert_of_master(now, datagram) {
+            Recipient::Slot(slot) => {
+                if self.vmac_wait.includes(slot) && self.instances[slot].is_advert_of_master(now, datagram) {
                     self.vmac_wait.record_successor(slot);
                 }
-            }
-            Recipient::Slot(slot) => {
                 self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                     instance.receive(now, datagram, out)
                 });

@@ -84,6 +84,8 @@ pub struct Election {
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
+    /// The adverts since the shutdown, which a drain can prolong.
+    after_stop: Option<AdvertWatch>,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -113,6 +115,7 @@ impl Election {
             is_withheld: false,
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
+            after_stop: None,
             settings,
         }
     }
@@ -163,8 +166,8 @@ impl Election {
         let is_listening = self.detect_stall(now);
 
         match self.phase {
-            Phase::Init => {}
-            Phase::Fault(_) => self.receive_in_fault(now, datagram.source, advert),
+            Phase::Init => self.after_stop = Some(self.watch_sender(now, datagram.source, advert)),
+            Phase::Fault(_) => self.phase = Phase::Fault(self.watch_sender(now, datagram.source, advert)),
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
             Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
             Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
@@ -189,6 +192,9 @@ impl Election {
             out.apply(self, Effect::RemoveVips);
         }
 
+        if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
+            self.after_stop = Some(self.watch(Some(peer), now, interval));
+        }
         self.master = None;
         self.has_run |= self.phase != Phase::Init;
         self.phase = Phase::Init;
@@ -752,13 +758,13 @@ impl Election {
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
     }
 
-    /// Records the sender of an advert for [`Self::adverts`], and changes nothing else.
-    fn receive_in_fault(&mut self, now: Instant, from: IpAddr, advert: &ReceivedAdvert<'_>) {
+    /// Returns what [`Self::adverts`] shows after an advert that arrives while the instance is outside the election.
+    fn watch_sender(&self, now: Instant, from: IpAddr, advert: &ReceivedAdvert<'_>) -> AdvertWatch {
         let sender = match advert.priority {
             WirePriority::Is(priority) => Some(Peer { address: from, priority }),
             WirePriority::Release => None,
         };
-        self.phase = Phase::Fault(self.watch(sender, now, advert.interval));
+        self.watch(sender, now, advert.interval)
     }
 
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP, route or rule.
@@ -1442,7 +1448,8 @@ impl Election {
     pub(super) fn adverts(&self, now: Instant) -> Adverts {
         match self.phase {
             Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
-            Phase::Init | Phase::Fault(_) => Adverts::Unknown,
+            Phase::Init => self.after_stop.map_or(Adverts::Unknown, |watch| watch.at(now)),
+            Phase::Fault(_) => Adverts::Unknown,
             Phase::Backup(Backup { lower_master, lower_master_until: Some(until), .. }) if now < until => {
                 AdvertWatch::new(lower_master, until).at(now)
             }

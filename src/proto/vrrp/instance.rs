@@ -390,10 +390,11 @@ impl Instance {
     pub fn receive(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         self.advert_cache.invalidate();
         let state = self.state();
-        if self.election.is_quiet(now) || state == State::Init || is_looped_back(&self.election, datagram) {
+        let is_starting = state == State::Init && self.election.reason() != Reason::Stop;
+        if self.election.is_quiet(now) || is_starting || is_looped_back(&self.election, datagram) {
             return;
         }
-        if state == State::Fault {
+        if matches!(state, State::Fault | State::Init) {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
                 self.may_reject_master = false;
                 self.adverts_in_fault += 1;
