@@ -3,7 +3,8 @@
 //! download survives a switchover.
 //!
 //! Run it with `examples/failover.sh`, or with `cargo run --release --example failover`. It needs root or unprivileged
-//! user namespaces, and does not change the network of the host.
+//! user namespaces, and does not change the network of the host. The download needs root, because recent kernels refuse
+//! the nftables rules of `drain_connections` in a user namespace.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -11,6 +12,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use vrrpd_sys::os::is_in_user_namespace;
 use vrrpd_test_support::command::{exit_code, print_line};
 use vrrpd_test_support::lan::switch::hosts_on_a_switch;
 use vrrpd_test_support::lan::{self, Daemon, Host};
@@ -36,11 +38,12 @@ fn main() -> ExitCode {
 }
 
 fn configuration(name: &str, priority: u8) -> String {
+    let drain = if is_in_user_namespace() { "" } else { "@vrrpd drain_connections 30" };
     format!(
         "global_defs {{
             router_id {name}
             @vrrpd fast_handover
-            @vrrpd drain_connections 30
+            {drain}
         }}
         vrrp_script port80 {{
             probe tcp 127.0.0.1:80
@@ -66,8 +69,10 @@ fn configuration(name: &str, priority: u8) -> String {
 fn demonstrate() -> io::Result<()> {
     let ([host1, host2, client], _switch) = hosts_on_a_switch()?;
     let directory = tempfile::tempdir()?;
+    let keywords =
+        if is_in_user_namespace() { "fast_handover" } else { "fast_handover and drain_connections" };
     print_line(&format!(
-        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with fast_handover and drain_connections.\n\
+        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with {keywords}.\n\
          Each checks its own service on port 80 every 200ms. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
     ))?;
 
@@ -108,9 +113,16 @@ fn demonstrate() -> io::Result<()> {
         Ok(lb1)
     })?;
 
-    print_line("\n5. The client starts a download from lb1, and lb1 runs `vrrpd switchover web`.")?;
-    switch_over_during_download(&host1, &lb1, &client)
-        .map_err(|error| lb2.with_log(&lb1.with_log(&error)))?;
+    if is_in_user_namespace() {
+        print_line(
+            "\nWith sudo, a further step shows the drain, in which a download survives a switchover:\n\
+             sudo env \"PATH=$PATH\" \"HOME=$HOME\" examples/failover.sh",
+        )?;
+    } else {
+        print_line("\n5. The client starts a download from lb1, and lb1 runs `vrrpd switchover web`.")?;
+        switch_over_during_download(&host1, &lb1, &client)
+            .map_err(|error| lb2.with_log(&lb1.with_log(&error)))?;
+    }
     lb1.stop()?;
     lb2.stop()
 }

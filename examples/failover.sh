@@ -1,6 +1,6 @@
 #!/bin/bash
 # Builds vrrpd and shows a failover between two nodes in network namespaces; see failover.rs. It installs nothing,
-# and needs no root where user namespaces are allowed.
+# and needs no root where user namespaces are allowed. Only the last step, the drain, needs root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/setup/common.sh
@@ -10,4 +10,5 @@ cd "$(dirname "$0")/.."
 require_rust "$@"
 require_namespaces veth bridge
 require_c_toolchain
+trap return_build_files EXIT
 cargo run --locked "${features[@]}" --example failover

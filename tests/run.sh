@@ -37,13 +37,7 @@ VRRPD_TEST_NOTES=$(mktemp)
 export VRRPD_TEST_NOTES
 clean_up() {
     rm -rf "$STATE_DIRECTORY" "$VRRPD_TEST_NOTES"
-    # Files of root in these directories would break the user's next build. cargo-nextest always writes its reports to
-    # the repository's target/.
-    for directory in "$target" "$repository/target" "${CARGO_HOME:-$HOME/.cargo}"; do
-        if [ "${SUDO_UID:-0}" != 0 ] && [ "$(stat -c %u "${directory%/*}")" = "$SUDO_UID" ] && [ -d "$directory" ]; then
-            chown -R --from=0 "$SUDO_UID:$SUDO_GID" "$directory"
-        fi
-    done
+    return_build_files
 }
 trap clean_up EXIT
 

@@ -59,5 +59,17 @@ from_suite() (
     "${@:2}"
 )
 
+# After a build under sudo, gives the files that root has created to the user.
+return_build_files() {
+    local directory
+    # Files of root in these directories would break the user's next build. cargo-nextest always writes its reports to
+    # the repository's target/.
+    for directory in "$target" "$repository/target" "${CARGO_HOME:-$HOME/.cargo}"; do
+        if [ "${SUDO_UID:-0}" != 0 ] && [ "$(stat -c %u "${directory%/*}")" = "$SUDO_UID" ] && [ -d "$directory" ]; then
+            chown -R --from=0 "$SUDO_UID:$SUDO_GID" "$directory"
+        fi
+    done
+}
+
 # is_at_least MINIMUM VERSION
 is_at_least() { printf '%s\n' "$1" "$2" | sort --check=quiet --version-sort; }
