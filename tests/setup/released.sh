@@ -10,8 +10,8 @@ cd "$(dirname "$0")/../.."
 . tests/setup/common.sh
 
 # tests/system/harness/downloads.rs also names the last release.
-last_release=a64f3adf
-older_releases=(192e8d42 84e3157 788821e)
+last_release=3a04aa97
+older_releases=(a64f3adf 192e8d42 84e3157 788821e)
 
 extract_source() {
     mkdir source

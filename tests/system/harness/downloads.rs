@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 /// The commit of the last release, which `tests/setup/released.sh` also names.
-pub(crate) const LAST_RELEASE: &str = "a64f3adf";
+pub(crate) const LAST_RELEASE: &str = "3a04aa97";
 
 /// Returns the path of `name` in the download directory. Panics if it does not exist.
 pub(crate) fn path(name: &str) -> PathBuf {

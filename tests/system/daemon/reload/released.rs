@@ -80,6 +80,11 @@ mod older_releases {
     }
 
     #[test]
+    fn an_upgrade_from_a64f3adf_and_a_rollback_preserve_all_state() {
+        guest::in_uml(|| upgrade_and_roll_back("a64f3adf"));
+    }
+
+    #[test]
     fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
         resume_after_crash("84e3157");
     }

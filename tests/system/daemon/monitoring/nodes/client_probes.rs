@@ -191,7 +191,6 @@ mod last_release {
         wait_for_status(&site, &backup, "web is served by lb1 (verified by lb2)");
         server.respond_with(UNHEALTHY);
         wait_for_status(&site, &backup, "client_probe_failed");
-        let (status, output) = run_command(&master, &["nodes"]);
-        assert!(status == Some(0) && output.contains("with lb2 as standby"), "{output}");
+        wait_for_status(&site, &master, "client_probe_failed");
     }
 }
