@@ -31,6 +31,13 @@ pub fn uml() -> Command {
     Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/uml.sh"))
 }
 
+/// Returns a command that runs its arguments on the kernel of a Debian suite. See `tests/guest/on_kernel.sh`.
+pub fn on_kernel(suite: &str) -> Command {
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/on_kernel.sh"));
+    command.arg(suite);
+    command
+}
+
 /// Returns a command that runs its arguments in new namespaces, or in a guest if they need IPVS.
 ///
 /// No process that the command starts outlives it.

@@ -130,6 +130,11 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let nodes = |lines: &str| format!("global_defs {{\n nodes 10.0.0.1:9165 10.0.0.2:9165\n {lines}\n}}\n");
     let probe = |lines: &str| script(&format!("probe {lines}"));
     let draining = |lines: &str| instance("a", 1, &format!("{VIP}\n drain_connections 60\n {lines}"));
+    let with_server = |protocol: &str, line: &str| {
+        let text =
+            server("10.0.0.100", "delay_loop 6").replace("protocol TCP", &format!("protocol {protocol}"));
+        text.replace(VIP, &format!("{VIP}\n {line}"))
+    };
     let grouped = |text: String| format!("{GROUP}{text}");
     let with_other = |text: String| text + &instance("c", 2, &VIP.replace("100", "101"));
     let ipv6_server = |kind: &str, vip: &str| {
@@ -155,6 +160,16 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
                 .replace(VIP, &format!("{VIP}\n client_probe http://10.0.0.100/")),
             server("10.0.0.100", "delay_loop 6")
                 .replace(VIP, &format!("{VIP}\n client_probe tcp 10.0.0.100:22")),
+        ),
+        (
+            "client-probe-of-virtual-server",
+            with_server("TCP", "client_probe tcp 10.0.0.100:80"),
+            with_server("UDP", "client_probe tcp 10.0.0.100:80"),
+        ),
+        (
+            "drain-incomplete",
+            with_server("TCP", "drain_connections 60"),
+            with_server("UDP", "drain_connections 60"),
         ),
         ("drain-without-effect", draining("no_accept"), draining("")),
         ("drain-without-effect", draining("").replace("/24", "/24 dev eth1"), draining("")),

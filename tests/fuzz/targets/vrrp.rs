@@ -5,7 +5,7 @@
 //! | `c` | The input of the packet codec's invariants |
 //! | `p` | An IPv4 or IPv6 packet |
 //! | `v` | The fields of an advert, which gets a valid checksum, password, AH or HMAC trailer |
-//! | `a`, `n` | An ARP message, or a neighbor discovery message |
+//! | `a`, `n` | An ARP message, which may be a drain signal, or a neighbor discovery message |
 //! | `t` | A pause in tenths of a second |
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Instant, Seconds, Vrid, WirePriority};
 use vrrpd_proto::doctor::{Examination, Observation, Shell};
+use vrrpd_proto::drain::{DrainEvent, Signal};
 use vrrpd_proto::engine::{Event, ListenTo};
 use vrrpd_proto::packet::vrrp::decode;
 use vrrpd_proto::packet::{
@@ -38,7 +39,10 @@ pub(super) fn run(input: &[u8]) {
             (b'c', _) => vrrpd_proto::check_packet_invariants(bytes),
             (b'p', _) => host.receive(captured_datagram(bytes).or(ipv4_datagram(bytes).ok())),
             (b'v', _) => _ = send_advert(&mut host, bytes),
-            (b'a', _) => host.claim(NeighborMessage::from_arp(bytes)),
+            (b'a', _) => {
+                host.claim(NeighborMessage::from_arp(bytes));
+                host.signal(bytes);
+            }
             (b'n', _) => host.claim(NeighborMessage::from_icmpv6(bytes)),
             (b't', [tenths, ..]) => host.node.advance(Duration::from_millis(100) * u32::from(tenths % 64)),
             _ => {}
@@ -71,6 +75,13 @@ impl Host {
     fn claim(&mut self, claim: Option<NeighborMessage>) {
         if let Some(claim) = claim {
             self.node.handle(Event::Claimed(ETH0, claim));
+        }
+    }
+
+    fn signal(&mut self, message: &[u8]) {
+        if let Some(signal) = Signal::decode(message) {
+            assert_eq!(Signal::decode(&signal.encode()), Some(signal));
+            self.node.handle(Event::Drain(DrainEvent::Signal(ETH0, signal)));
         }
     }
 

@@ -316,3 +316,61 @@ fn a_reload_ends_the_drain_only_if_it_removes_the_keyword() {
     assert_eq!(site.outcome_after(STEP, connection), SegmentOutcome::Reset);
     assert_eq!(site.has_drain_state(), [false, false]);
 }
+
+#[test]
+fn fast_handover_does_not_cancel_the_drain_of_a_stop_with_a_long_skew_time() {
+    let mut site =
+        Site::start([150, 100], false, &format!("{KEYWORD}\nfast_handover\nversion 3\nadvert_int 4"));
+    let connection = site.connect();
+    site.cluster.lan.stop(0).unwrap();
+    assert_eq!(site.outcome_after(secs(10), connection), SegmentOutcome::Delivered);
+    site.assert_master(1);
+}
+
+#[test]
+fn the_drain_of_a_stop_ends_when_the_successor_resigns_or_fails() {
+    let resigns: Departure = |cluster| cluster.lan.stop(1).unwrap();
+    let fails: Departure = |cluster| cluster.lan.crash(1).unwrap();
+    for (depart, limit) in [(resigns, ms(300)), (fails, ms(3500))] {
+        let mut site = Site::plain();
+        let connection = site.connect();
+        site.cluster.lan.stop(0).unwrap();
+        assert_eq!(site.outcome_after(secs(10), connection), SegmentOutcome::Delivered);
+
+        depart(&mut site.cluster);
+        site.cluster.lan.run_for(limit);
+        assert!(site.is_stopped(0));
+    }
+}
+
+#[test]
+fn the_successor_of_a_failed_master_stops_forwarding_at_once() {
+    for penalty in [100, 254] {
+        for lines in ["", "fast_handover"] {
+            let mut site = Site::start([150, 100], false, &format!("{KEYWORD}\n{lines}"));
+            site.connect();
+            site.cluster.set_penalty(0, penalty);
+            while !site.cluster.holders(51).contains(&1) {
+                site.cluster.lan.run_for(ms(1));
+            }
+            site.cluster.lan.run_for(ms(25));
+            assert_eq!(site.has_drain_state(), [false, false], "{}", site.description);
+        }
+    }
+}
+
+#[test]
+fn a_drain_outlasts_a_slow_restart_of_the_vrrp_process_whatever_the_advert_interval() {
+    let mut site = Site::start([150, 100], false, &format!("{KEYWORD}\nadvert_int 10"));
+    let connection = site.connect();
+    site.cluster.send(0, MAINTENANCE);
+    while site.cluster.holders(51) != [1] {
+        site.cluster.lan.run_for(STEP);
+    }
+    site.cluster.lan.run_for(secs(1));
+
+    site.cluster.lan.kill_worker(0).unwrap();
+    site.cluster.lan.run_for(ms(1500));
+    site.cluster.lan.respawn_worker(0).unwrap();
+    assert_eq!(site.outcome_after(secs(20), connection), SegmentOutcome::Delivered);
+}

@@ -9,7 +9,7 @@ use vrrpd_test_support::sandbox;
 
 /// Environment variable that is set inside the guest.
 const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
-/// The environment variables that a user-mode Linux guest inherits.
+/// The environment variables that a guest inherits.
 const INHERITED: [&str; 4] = ["CARGO_TARGET_DIR", "KEEPALIVED", "PEER", "SEEDS"];
 
 pub(crate) fn is_inside() -> bool {
@@ -23,7 +23,16 @@ pub(crate) fn in_uml(test: impl FnOnce()) {
 
 /// Runs the current test under user-mode Linux, where [`is_inside`] is true.
 pub(crate) fn rerun_in_uml() {
-    let mut command = guest::uml();
+    rerun(guest::uml());
+}
+
+/// Calls `test` on the kernel of a Debian suite. On the host, this boots a guest that runs the current test again.
+pub(crate) fn on_kernel(suite: &str, test: impl FnOnce()) {
+    if is_inside() { test() } else { rerun(guest::on_kernel(suite)) }
+}
+
+/// Runs the current test in the guest that `command` boots.
+fn rerun(mut command: Command) {
     command.args(["env", &format!("{IN_GUEST}=1")]);
     command.args(INHERITED.iter().filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?))));
     let text = run(command.arg(env::current_exe().unwrap()).args(["--exact", &current_test()]));

@@ -1,0 +1,9 @@
+//! `drain_connections` with a real kernel. The state machine has its tests in `tests/simulation/vrrp/drain.rs`.
+
+mod forwarding;
+mod in_guest;
+mod last_release;
+mod moves;
+mod old_master;
+mod pair;
+mod warnings;
