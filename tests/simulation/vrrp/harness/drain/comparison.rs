@@ -22,9 +22,9 @@ enum Change {
     ResetAtTimeLimit,
     ResetInFailure,
     ResetAfterStop,
-    /// The old master accepted the connection after it had resigned, and a further event followed. Without the keyword,
-    /// the client would have waited for the successor.
-    AcceptedBeforeTakeover,
+    /// The old master accepted the connection after it had left MASTER, and its drain failed through a further event or
+    /// a split brain. Without the keyword, the client would have waited for the successor.
+    AcceptedByOldMaster,
 }
 
 #[expect(clippy::print_stdout, reason = "the numbers of saved and lost connections belong to the result")]
@@ -101,15 +101,18 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// A master forwards only while another node drains.
+    /// A master forwards only while another node drains. An upgraded one waits for an answer from the beginning.
     fn check_rules(&self) -> Result<(), String> {
-        let forwards_in_vain = |sample: &Sample| {
-            let mut involved = sample.nodes.iter().filter(|node| node.has_drain_state).peekable();
-            involved.peek().is_some() && involved.all(|node| node.holds_vip)
-        };
-        let longest = longest_series(self.with.samples.iter().map(forwards_in_vain));
-        if longest > steps(TOLERANCE) {
-            return Err(format!("a master forwards for {longest} steps while no node drains"));
+        let mut in_vain = 0;
+        for (step, sample) in self.with.samples.iter().enumerate() {
+            let is_forwarding = sample.nodes.iter().any(|node| node.has_drain_state && node.holds_vip);
+            let is_draining = sample.nodes.iter().any(|node| node.has_drain_state && !node.holds_vip);
+            let is_upgraded = self.plan.upgraded_in(step).is_some_and(|node| sample.nodes[node].holds_vip);
+
+            in_vain = if is_forwarding && !is_draining && !is_upgraded { in_vain + 1 } else { 0 };
+            if in_vain > steps(TOLERANCE) {
+                return Err(format!("in step {step}, a master still forwards while no node drains"));
+            }
         }
         Ok(())
     }
@@ -126,12 +129,19 @@ impl Comparison<'_> {
         }
 
         let is_early = accepted.step < control.step;
-        if is_early && self.plan.events.iter().any(|event| event.step > accepted.step) {
-            return Ok(Change::AcceptedBeforeTakeover);
+        let has_further_event = self.plan.events.iter().any(|event| event.step > accepted.step);
+        if is_early && (has_further_event || self.has_split_brain_before(accepted.step)) {
+            return Ok(Change::AcceptedByOldMaster);
         }
         let cost =
             if let Fate::Reset(step) = with.fate { self.documented_reset(accepted, step) } else { None };
         cost.ok_or(format!("the connection is {:?}, but completes without the keyword", with.fate))
+    }
+
+    /// Whether two nodes have held the VIP for longer than in a handover.
+    fn has_split_brain_before(&self, step: usize) -> bool {
+        let is_split = |sample: &Sample| sample.nodes.iter().filter(|node| node.holds_vip).count() > 1;
+        longest_series(self.without.samples[..step].iter().map(is_split)) > steps(secs(1))
     }
 
     /// Returns why the node that has accepted a connection may reset it in `step`.

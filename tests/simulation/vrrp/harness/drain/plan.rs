@@ -69,6 +69,12 @@ impl Plan {
         }
     }
 
+    /// Returns the node that is upgraded in `step`.
+    pub(super) fn upgraded_in(&self, step: usize) -> Option<usize> {
+        let planned = self.events.iter().find(|planned| planned.step == step)?;
+        matches!(planned.event, Event::Upgrade).then_some(planned.node)
+    }
+
     /// Returns the cluster, whose events the caller applies.
     pub(super) fn scenario(&self, has_keyword: bool) -> Scenario {
         let mut site = self.site.clone();
