@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from machine import HOST, VIP
+from machine import HOST
 from reboot import CONNECTION_INTERVAL, CONNECTION_TIMEOUT, connections_during
 
 BACKEND = (HOST, 8080)
@@ -59,8 +59,8 @@ class Results:
                          for kind, successes in vars(self).items())
 
 
-def connect():
-    return contextlib.closing(http.client.HTTPConnection(VIP, timeout=CONNECTION_TIMEOUT))
+def connect(vip):
+    return contextlib.closing(http.client.HTTPConnection(vip, 80, timeout=CONNECTION_TIMEOUT))
 
 
 def get(connection, path):
@@ -76,36 +76,36 @@ def get(connection, path):
     return body if response.status == 200 else None
 
 
-def download():
-    with connect() as connection:
+def download(vip):
+    with connect(vip) as connection:
         return get(connection, "/download") == CHUNK * CHUNK_COUNT
 
 
-def run_downloads(stop):
+def run_downloads(vip, stop):
     downloads = []
     with ThreadPoolExecutor(max_workers=(DOWNLOAD_TIME + CONNECTION_TIMEOUT) // DOWNLOAD_INTERVAL) as pool:
         while not stop.is_set():
-            downloads.append(pool.submit(download))
+            downloads.append(pool.submit(download, vip))
             stop.wait(DOWNLOAD_INTERVAL)
     return [future.result() for future in downloads]
 
 
-def run_keep_alive(stop):
+def run_keep_alive(vip, stop):
     successes = []
-    with connect() as connection:
+    with connect(vip) as connection:
         while not stop.wait(CONNECTION_INTERVAL):
             successes.append(get(connection, "/") is not None)
     return successes
 
 
-def requests_during(action):
+def requests_during(action, vip):
     """Runs short requests, downloads and one busy keep-alive connection until `action` returns."""
     stop = threading.Event()
     with backend(), ThreadPoolExecutor() as pool:
-        downloads = pool.submit(run_downloads, stop)
-        keep_alive = pool.submit(run_keep_alive, stop)
+        downloads = pool.submit(run_downloads, vip, stop)
+        keep_alive = pool.submit(run_keep_alive, vip, stop)
         try:
-            connections = connections_during(action)
+            connections = connections_during(action, vip)
         finally:
             stop.set()
     return Results(short=[connection.responder is not None for connection in connections],

@@ -1,6 +1,7 @@
 """The scenario in which both nodes of an HAProxy pair are rebooted by the procedure in docs/guides/maintenance.md.
 
-The configuration lines and the maintenance commands are read from the manual.
+The configuration lines and the maintenance commands are read from the manual. HAProxy balances over an application
+on each node, so the new master also connects to the draining one.
 """
 
 import contextlib
@@ -12,7 +13,8 @@ from dataclasses import dataclass, replace
 from http_load import BACKEND, DOWNLOAD_TIME, requests_during
 from machine import TIMEOUT, VIP, expect, host, wait_for
 from manual import from_manual
-from reboot import wait_for_responder
+from pair import VIP6
+from reboot import request
 from systemd_node import ENTER, booted, systemctl
 
 GUIDE = "guides/maintenance.md"
@@ -38,9 +40,9 @@ vrrp_instance web {{
     interface eth0
     virtual_router_id 51
     priority {priority}
-    client_probe http://{vip}/health
+    client_probe http://{family.url_host}/health
     virtual_ipaddress {{
-        {vip}/24
+        {family.vip_lines}
     }}
     track_script {{
         haproxy
@@ -59,13 +61,58 @@ defaults
     timeout server 50s
     {preparation.haproxy_option}
 frontend web
-    bind :80
+    bind :::80 v4v6
     monitor-uri /health
+    http-request return status 200 content-type text/plain string {name} if {{ path /name }}
+    default_backend applications
+backend applications
+    balance roundrobin
+    option http-server-close
+    option redispatch 1
+    retry-on conn-failure empty-response
+    default-server check inter 500ms fall 1
+    server node1 {family.node_prefix}1:8081
+    server node2 {family.node_prefix}2:8081
+"""
+
+# A second HAProxy stands in for the application, and finishes its requests when it is stopped.
+APPLICATION_CONFIGURATION = """
+global
+    maxconn 1000
+defaults
+    mode http
+    timeout connect 5s
+    timeout client 50s
+    timeout server 50s
+frontend application
+    bind :::8081 v4v6
     http-request return status 200 content-type text/plain string {name} unless {{ path /download }}
     default_backend downloads
 backend downloads
     server host {backend[0]}:{backend[1]}
 """
+APPLICATION_UNIT = """
+[Unit]
+Before=haproxy.service vrrpd.service
+[Service]
+ExecStart=/usr/sbin/haproxy -db -f /etc/haproxy/application.cfg
+KillSignal=SIGUSR1
+"""
+
+
+@dataclass
+class Family:
+    """The addresses of the VIP and the applications."""
+
+    vip: str
+    url_host: str
+    vip_lines: str
+    node_prefix: str
+
+
+IPV4 = Family(vip=VIP, url_host=VIP, vip_lines=f"{VIP}/24", node_prefix="192.0.2.")
+IPV6 = Family(vip=VIP6, url_host=f"[{VIP6}]", vip_lines=f"fe80::100/64\n{VIP6}/64 preferred_lft 0",
+              node_prefix="2001:db8::")
 
 
 @dataclass
@@ -89,13 +136,15 @@ def read_preparation():
 class Balancer:
     """A node that starts HAProxy and vrrpd at every boot. It is powered off when the context ends."""
 
-    def __init__(self, node, priority, preparation):
+    def __init__(self, node, priority, preparation, family):
         self.node = node
         self.power = contextlib.ExitStack()
         node.write("/etc/keepalived/keepalived.conf", CONFIGURATION.format(
-            address=node.ipv4.partition("/")[0], priority=priority, vip=VIP, preparation=preparation))
+            address=node.ipv4.partition("/")[0], priority=priority, family=family, preparation=preparation))
         node.write("/etc/haproxy/haproxy.cfg",
-                   HAPROXY_CONFIGURATION.format(name=node.name, backend=BACKEND, preparation=preparation))
+                   HAPROXY_CONFIGURATION.format(name=node.name, family=family, preparation=preparation))
+        node.write("/etc/haproxy/application.cfg", APPLICATION_CONFIGURATION.format(name=node.name, backend=BACKEND))
+        node.write("/etc/systemd/system/application.service", APPLICATION_UNIT)
         node.run("mkdir -p /etc/systemd/system/vrrpd.service.d")
         node.write("/etc/systemd/system/vrrpd.service.d/override.conf", preparation.drop_in)
 
@@ -120,8 +169,9 @@ class Balancer:
 
     def boot(self):
         self.node.run(f"ip link set eth0 up; ip address add {self.node.ipv4} dev eth0")
+        self.node.run(f"ip address add {self.node.ipv6} dev eth0 nodad")
         self.power.enter_context(booted(self.node))
-        systemctl(self.node, "start haproxy vrrpd")
+        systemctl(self.node, "start application haproxy vrrpd")
 
     def power_off(self):
         self.power.close()
@@ -134,17 +184,20 @@ class Balancer:
         self.power_off()
         self.boot()
 
+    def wait_until_master(self, vip):
+        wait_for(f"{self.node.name} responds at the VIP", lambda: request(vip, "/name").responder == self.node.name)
+
     def wait_for_problems(self, codes):
         wait_for(f"the problems of {self.node.name} are {codes}", lambda: self.problems() == codes)
 
 
 @contextlib.contextmanager
-def running_pair(nodes, preparation):
+def running_pair(nodes, preparation, family):
     """Yields the master and the backup."""
     host("ip neighbour flush dev lan")
-    with Balancer(nodes[0], 150, preparation) as master, Balancer(nodes[1], 100, preparation) as backup:
+    with Balancer(nodes[0], 150, preparation, family) as master, Balancer(nodes[1], 100, preparation, family) as backup:
         master.boot()
-        wait_for_responder(master.node)
+        master.wait_until_master(family.vip)
         backup.boot()
         backup.run("vrrpd wait web verified")
         master.wait_for_problems([])
@@ -161,19 +214,19 @@ def patch(balancer):
     expect(f"{balancer.node.name} has no problems after its maintenance", balancer.problems(), [])
 
 
-def patch_pair(master, backup):
+def patch_pair(master, backup, vip):
     patch(backup)
     patch(master)
-    wait_for_responder(master.node)
+    master.wait_until_master(vip)
     # A connection that the backup kept in the failback could still be reset at the time limit.
     wait_for("the backup has drained after the failback", backup.is_drained_backup)
     # The keep-alive client notices a reset only with its next request.
     time.sleep(1)
 
 
-def count_failures(description, nodes, preparation):
-    with running_pair(nodes, preparation) as (master, backup):
-        results = requests_during(lambda: patch_pair(master, backup))
+def count_failures(description, nodes, preparation, family=IPV4):
+    with running_pair(nodes, preparation, family) as (master, backup):
+        results = requests_during(lambda: patch_pair(master, backup, family.vip), family.vip)
     print(f"{description}, these requests failed: {results}", flush=True)
     return results.failures()
 
@@ -183,8 +236,9 @@ def patching(nodes):
         node.run(f"echo {node.name} > /etc/hostname; useradd --system vrrpd")
     preparation = read_preparation()
 
-    failures = count_failures("with the guide's preparation", nodes, preparation)
-    expect("no request fails", failures, {"short": 0, "downloads": 0, "keep_alive": 0})
+    for family in (IPV4, IPV6):
+        failures = count_failures(f"with the guide's preparation and the VIP {family.vip}", nodes, preparation, family)
+        expect("no request fails", failures, {"short": 0, "downloads": 0, "keep_alive": 0})
 
     failures = count_failures("without drain_connections", nodes, replace(preparation, keyword=""))
     expect("without drain_connections, downloads fail", failures["downloads"] > 0, True)

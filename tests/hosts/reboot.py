@@ -56,25 +56,27 @@ class Counts:
     delayed: int
 
 
-def request():
+def request(vip=VIP, path="/"):
     try:
-        with socket.create_connection((VIP, 80), CONNECTION_TIMEOUT) as client:
-            client.sendall(b"GET / HTTP/1.0\r\n\r\n")
-            _, _, body = client.makefile("rb").read().partition(b"\r\n\r\n")
+        with socket.create_connection((vip, 80), CONNECTION_TIMEOUT) as client:
+            client.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            head, _, body = client.makefile("rb").read().partition(b"\r\n\r\n")
             tcp_info = client.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, TOTAL_RETRANSMISSIONS.size)
     except OSError:
+        return Connection(responder=None)
+    if b" 200 " not in head.partition(b"\r\n")[0]:
         return Connection(responder=None)
     (retransmissions,) = TOTAL_RETRANSMISSIONS.unpack(tcp_info)
     return Connection(responder=body.decode() or None, is_delayed=retransmissions > 0)
 
 
-def connections_during(action):
+def connections_during(action, vip=VIP):
     """Opens connections at a steady rate, also while earlier ones wait, until `action` returns."""
     requests = []
     with ThreadPoolExecutor(max_workers=int(CONNECTION_TIMEOUT / CONNECTION_INTERVAL)) as pool:
         running = pool.submit(action)
         while not running.done():
-            requests.append(pool.submit(request))
+            requests.append(pool.submit(request, vip))
             time.sleep(CONNECTION_INTERVAL)
     running.result()
     return [future.result() for future in requests]
