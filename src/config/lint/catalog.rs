@@ -104,7 +104,7 @@ pub static ALL: &[Lint] = &[
         code: "drain-differs",
         title: "the nodes differ in `drain_connections`",
         why: "A connection survives a planned move only while the old master drains it and the new master forwards it. \
-              If only the new master has the keyword, a client waits for that time instead of getting a reset.",
+              If only the new master has the keyword, a client also waits up to 3 s longer for its reset.",
         example: "a.conf: drain_connections 60\nb.conf: (no drain_connections)",
         remedy: "Use the same `drain_connections` on all nodes.",
     },
@@ -121,8 +121,7 @@ pub static ALL: &[Lint] = &[
         code: "drain-with-role",
         title: "a drain keeps clients on a node that has lost its role",
         why: "`drain_connections` is for proxies, where every node can serve every client. During a drain, existing \
-              connections and new ones from the old master itself still reach the old master. A database there may \
-              have become a replica.",
+              connections still reach the old master. A database there may have become a replica.",
         example: "vrrp_script primary { selects_role ... }\nvrrp_instance db { drain_connections 60 track_script { primary } ... }",
         remedy: "Set `drain_connections` only in the instances of proxies. Use `reset_connections` for a database.",
     },
@@ -139,7 +138,7 @@ pub static ALL: &[Lint] = &[
         code: "drain-without-routes",
         title: "a draining node lacks the instance's virtual routes",
         why: "The old master removes its virtual routes and rules when it leaves MASTER, and replies to its clients \
-              without them. A client that it cannot reach then hangs until the drain ends.",
+              without them. If it cannot reach one of them, it does not drain, and all its connections break.",
         example: "vrrp_instance web { drain_connections 60 virtual_routes { default via 10.0.0.254 } ... }",
         remedy: "Give every node a permanent route to the clients. If the virtual routes are for other traffic, add \
                  `# vrrpd: allow drain-without-routes` to the instance.",

@@ -313,8 +313,8 @@ impl Code {
                 "drain_unavailable",
                 Warning,
                 "TCP connections cannot be drained",
-                "Use a kernel with `CONFIG_NF_TABLES_NETDEV` and `CONFIG_NFT_FWD_NETDEV`, or remove \
-                 `drain_connections` on all nodes. Failover is not affected.",
+                "Run vrrpd outside a user namespace, on a kernel with `CONFIG_NFT_FWD_NETDEV` and \
+                 `CONFIG_NFT_DUP_NETDEV`, or remove `drain_connections` on all nodes. Failover is not affected.",
             ),
             Self::NotifyFailed => (
                 "notify_failed",
