@@ -9,7 +9,7 @@ use vrrpd_model::config::DrainScope;
 use vrrpd_model::units::Instant;
 
 use super::action::{ConnectionCount, DrainAction, DrainEvent, KernelSupport, NextHop};
-use super::drain::{Drain, RESET_MARGIN};
+use super::draining::{Drain, RESET_MARGIN};
 use super::forwarding::Forwarding;
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};

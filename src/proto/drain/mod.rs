@@ -6,7 +6,7 @@
 
 mod action;
 mod departure;
-mod drain;
+mod draining;
 mod drains;
 mod forwarding;
 mod settings;
