@@ -111,6 +111,8 @@ impl Ending {
     fn describe(&self) -> Option<String> {
         match self.left_at_limit.values().sum::<u64>() {
             _ if self.drained.is_empty() => None,
+            // The other instances of a gateway may have drained, although the one that matters has not.
+            0 if !self.warned.is_subset(&self.drained) => None,
             0 => Some("The drain has ended.\n".to_owned()),
             left => Some(format!(
                 "The drain has reached its time limit; TCP connections that were still open: {left}\n"

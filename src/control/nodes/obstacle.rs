@@ -82,7 +82,7 @@ impl Obstacle<'_> {
             Self::NoInstance(name) => format!("{node} has no instance with the VRID and VIPs of {name}"),
             Self::Maintenance => format!("{node} is in maintenance"),
             Self::AlreadyMaster => format!("{node} is also MASTER"),
-            Self::Starting => format!("{node} is in INIT"),
+            Self::Starting => format!("{node} is starting or stopping"),
             Self::Fault(instance) => format!("{node} is in FAULT{}", cause(instance)),
             Self::RoleFault(instance) => format!("{node} does not have the role{}", cause(instance)),
             Self::Abstains(instance) => format!("{node} stays out of the election{}", cause(instance)),

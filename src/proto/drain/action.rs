@@ -37,6 +37,8 @@ pub enum DrainAction {
         /// Whether this node was still draining, so that it probably has connections already.
         was_draining: bool,
     },
+    /// Forward the segments that the rules have been dropping; see [`DrainEvent::Forwarding`].
+    ConfirmForwarding,
     StopForwarding,
     /// Accept the TCP and ICMP packets that arrive for the VIPs until the given time, without holding the VIPs.
     Keep {
@@ -78,6 +80,8 @@ pub enum DrainEvent {
         instance: InstanceId,
         until: Instant,
         to: MacAddr,
+        /// Whether they drop the segments until [`DrainAction::ConfirmForwarding`], as those of a gateway do.
+        needs_confirmation: bool,
     },
     /// The [`DrainAction::Forward`] with this `until` has failed, or has been undone. `to` is the predecessor, unless
     /// that is unreachable.

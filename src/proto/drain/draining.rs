@@ -149,6 +149,10 @@ impl Drain {
         }
     }
 
+    pub(super) fn answer(&self) -> SignalKind {
+        if self.connections.is_some() { SignalKind::Draining } else { SignalKind::Examining }
+    }
+
     pub(super) fn count_target(&self) -> CountTarget {
         let (instance, target) = (self.settings.id(), self.settings.target().clone());
         CountTarget { instance, target, has_successor: self.settled_at.is_some() }
@@ -185,7 +189,7 @@ impl Drain {
     pub(super) fn limit(&self) -> Limit {
         let mut limit = Limit { at: self.until - RESET_MARGIN, why: "the time is up" };
         if let Some(at) = self.stop_deadline.filter(|at| *at <= self.until) {
-            limit = Limit { at: at - RESET_MARGIN, why: "the daemon is stopping" };
+            limit = Limit { at: at - RESET_MARGIN, why: "the daemon is stopping, and can wait no longer" };
         }
         match self.advert_deadline.filter(|at| *at < limit.at) {
             Some(at) if self.settled_at.is_none() => Limit { at, why: "no other node took over" },

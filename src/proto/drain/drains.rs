@@ -268,7 +268,9 @@ impl Drains {
                 self.give_up(id, DrainWarning::SuccessorCannotForward, out);
                 self.unanswered.remove(&id);
             }
-            SignalKind::Draining | SignalKind::NotDraining => self.record_answer(now, id, signal, out),
+            SignalKind::Examining | SignalKind::Draining | SignalKind::NotDraining => {
+                self.record_answer(now, id, signal, out)
+            }
         }
         None
     }
@@ -285,7 +287,7 @@ impl Drains {
             drain.record_query(now, query, out);
             self.review(now, id, out);
         }
-        if self.drains.contains_key(&id) { SignalKind::Draining } else { SignalKind::NotDraining }
+        self.drains.get(&id).map_or(SignalKind::NotDraining, Drain::answer)
     }
 
     fn record_answer(&mut self, now: Instant, id: InstanceId, answer: Signal, out: &mut Vec<Action>) {
@@ -293,10 +295,10 @@ impl Drains {
         if !forwarding.accepts(&answer) {
             return;
         }
-        if answer.kind == SignalKind::Draining {
-            forwarding.confirm(now);
-        } else {
-            self.stop_forwarding(id, "the previous master is not draining", out);
+        match answer.kind {
+            SignalKind::Draining => forwarding.confirm(now, out),
+            SignalKind::Examining => forwarding.confirm_provisionally(now),
+            _ => self.stop_forwarding(id, "the previous master is not draining", out),
         }
     }
 
@@ -322,11 +324,11 @@ impl Drains {
         match event {
             DrainEvent::Supported(support) => self.support = support,
             DrainEvent::Counted(counts) => self.record_counts(now, counts, out),
-            DrainEvent::Forwarding { instance, until, to } => {
+            DrainEvent::Forwarding { instance, until, to, needs_confirmation } => {
                 if let Some(forwarding) =
                     self.forwardings.get_mut(&instance).filter(|one| one.until() == until)
                 {
-                    forwarding.record_rules(now, to);
+                    forwarding.record_rules(now, to, needs_confirmation);
                     forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
                 }
             }

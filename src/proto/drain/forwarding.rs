@@ -31,6 +31,8 @@ pub(super) struct Forwarding {
     confirmed_at: Instant,
     /// `None` until the rules are installed.
     query: Option<Query>,
+    /// Whether the rules drop the segments, until the predecessor has found that its drain does no harm.
+    needs_confirmation: bool,
     has_logged_stray_answer: bool,
 }
 
@@ -51,7 +53,15 @@ impl Forwarding {
     ) -> Self {
         let target = settings.target().clone();
         out.push(settings.action(DrainAction::Forward { target, to, until, was_draining }));
-        Self { settings, to, until, confirmed_at: now, query: None, has_logged_stray_answer: false }
+        Self {
+            settings,
+            to,
+            until,
+            confirmed_at: now,
+            query: None,
+            needs_confirmation: false,
+            has_logged_stray_answer: false,
+        }
     }
 
     /// Removes the rules. `why` is for the log.
@@ -75,12 +85,13 @@ impl Forwarding {
         self.until.as_nanos() as u32
     }
 
-    pub(super) fn record_rules(&mut self, now: Instant, to: MacAddr) {
+    pub(super) fn record_rules(&mut self, now: Instant, to: MacAddr, needs_confirmation: bool) {
         if let NextHop::Address(predecessor) = self.to {
             let (name, seconds) = (self.settings.name(), self.settings.time().as_secs());
             info!(instance = %name, "forwarding the TCP connections of {predecessor} for at most {seconds} s");
         }
         self.query = Some(Query { to, at: now });
+        self.needs_confirmation = needs_confirmation;
     }
 
     /// Whether `answer` belongs to this forwarding. The first one that does not is logged.
@@ -96,7 +107,22 @@ impl Forwarding {
     }
 
     /// Records the predecessor's answer that it drains.
-    pub(super) fn confirm(&mut self, now: Instant) {
+    pub(super) fn confirm(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if std::mem::take(&mut self.needs_confirmation) {
+            out.push(self.settings.action(DrainAction::ConfirmForwarding));
+        }
+        self.extend(now);
+    }
+
+    /// Records the predecessor's answer that it is still examining its connections. Segments are dropped for no longer
+    /// than they would be forwarded without any answer.
+    pub(super) fn confirm_provisionally(&mut self, now: Instant) {
+        if !self.needs_confirmation {
+            self.extend(now);
+        }
+    }
+
+    fn extend(&mut self, now: Instant) {
         self.confirmed_at = now;
         if let Some(query) = &mut self.query {
             query.at = now + QUERY_INTERVAL;

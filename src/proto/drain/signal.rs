@@ -41,6 +41,8 @@ pub enum SignalKind {
     CannotForward,
     Draining,
     NotDraining,
+    /// The predecessor drains, but may give that up when it has examined its connections.
+    Examining,
 }
 
 /// A signal with its destination.
@@ -53,12 +55,13 @@ pub struct OutgoingSignal {
 
 impl SignalKind {
     /// The kinds in the order of their numbers. A signal with a later number is ignored.
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::Query { has_egress_hook: true },
         Self::Query { has_egress_hook: false },
         Self::CannotForward,
         Self::Draining,
         Self::NotDraining,
+        Self::Examining,
     ];
 
     fn number(self) -> u8 {
@@ -68,6 +71,7 @@ impl SignalKind {
             Self::CannotForward => 2,
             Self::Draining => 3,
             Self::NotDraining => 4,
+            Self::Examining => 5,
         }
     }
 }
@@ -128,7 +132,7 @@ mod tests {
     /// Nodes of different versions exchange these bytes.
     #[test]
     fn the_format_is_fixed() {
-        for (kind, flags) in SignalKind::ALL.into_iter().zip([0x03, 0x13, 0x23, 0x33, 0x43]) {
+        for (kind, flags) in SignalKind::ALL.into_iter().zip([0x03, 0x13, 0x23, 0x33, 0x43, 0x53]) {
             let mut message = vec![0, 1, 8, 0, 6, 4, 0, 1, 2, 0, 0, 0, 0, 1, 0, 0, 0, 0];
             message.extend([flags, 51, 10, 11, 12, 13, 224, 0, 0, 18]);
             assert_eq!(signal(kind).encode(), message);
@@ -146,7 +150,7 @@ mod tests {
             assert_eq!(Signal::decode(&valid[..length]), None);
         }
         // A reply, a multicast sender, a sender address, an unknown kind, VRID 0, and another target.
-        for (offset, value) in [(7, 2), (8, 3), (14, 10), (18, 0x51), (19, 0), (27, 19)] {
+        for (offset, value) in [(7, 2), (8, 3), (14, 10), (18, 0x61), (19, 0), (27, 19)] {
             let mut message = valid.clone();
             message[offset] = value;
             assert_eq!(Signal::decode(&message), None, "byte {offset}");

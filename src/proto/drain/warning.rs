@@ -14,6 +14,8 @@ pub enum DrainWarning {
     Rejected,
     /// The segments that arrive for this VIP are no longer routed to this host.
     NotDelivered(IpAddr),
+    /// The instance's interface has been set down, which removes its routes.
+    InterfaceDown,
     /// This client was reachable only while the node was MASTER.
     NoRoute(IpAddr),
     /// DNAT forwards this port to a server whose replies go to the new master.
@@ -44,6 +46,7 @@ impl fmt::Display for DrainWarning {
             Self::Unavailable => f.write_str("its kernel rejects the nftables rules of `drain_connections`"),
             Self::Rejected => f.write_str("its kernel has rejected a route of the drain; the log has the error"),
             Self::NotDelivered(vip) => write!(f, "its routing rules no longer accept segments for {vip}"),
+            Self::InterfaceDown => f.write_str("its interface has gone down"),
             Self::NoRoute(client) => write!(f, "it has no route to the client {client} without the VIP"),
             Self::PortForward(port) => {
                 write!(f, "it forwards {port} to a server whose replies go to the new master")
@@ -62,7 +65,7 @@ impl fmt::Display for DrainWarning {
             ),
             Self::Unconfirmed => f.write_str(
                 "TCP connections to this node may break, because the new master has not confirmed that it forwards \
-                 them; it may lack `drain_connections`, or run keepalived or vrrpd 1.1.0",
+                 them; it may lack `drain_connections`, or run keepalived or an older vrrpd",
             ),
         }
     }

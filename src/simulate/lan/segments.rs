@@ -112,7 +112,7 @@ pub(super) fn perform(
             };
             let rules = Rules { target: target.clone(), forward_to: to, until: until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
-            return Some(DrainEvent::Forwarding { instance, until, to });
+            return Some(DrainEvent::Forwarding { instance, until, to, needs_confirmation: false });
         }
         DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
         DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
@@ -128,8 +128,9 @@ pub(super) fn perform(
                 }
             }
         }
-        // The preparation covers the time that a real host needs for its rules, and the caller sends signals.
-        DrainAction::Prepare { .. } | DrainAction::Signal(_) => {}
+        // The preparation covers the time that a real host needs for its rules. A simulated host is no gateway, and the
+        // caller sends signals.
+        DrainAction::Prepare { .. } | DrainAction::ConfirmForwarding | DrainAction::Signal(_) => {}
     }
     None
 }

@@ -100,6 +100,7 @@ impl Backlog {
             DrainAction::Forward { target, to, until, was_draining } => {
                 push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until, was_draining }));
             }
+            DrainAction::ConfirmForwarding => push(DrainStep::ChangeRules(RuleChange::ConfirmForwarding)),
             DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
             DrainAction::Keep { target, until } => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
-use vrrpd_model::config::Model;
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::units::{IfIndex, IfName, Instant};
 use vrrpd_proto::drain::{
     ConnectionCount, CountTarget, DrainEvent, DrainTarget, KernelSupport, OutgoingSignal, SavedDrain,
 };
@@ -56,7 +56,7 @@ impl DrainExecutor {
             self.unsupported = None;
             return;
         }
-        firewall.check_drain_support();
+        firewall.configure_drains(has_vips_on_several_links(model));
         if self.signals.is_none() {
             match SignalSocket::open() {
                 Ok(socket) => self.signals = Some(socket),
@@ -219,14 +219,25 @@ async fn receive(socket: &mut Option<SignalSocket>) -> DrainEvent {
     DrainEvent::Signal(interface, signal)
 }
 
-/// Returns the interfaces on which an instance that is not MASTER has a VIP, or the parents of those VMACs.
+/// Returns the interfaces on which an instance has its VIPs, or the parents of those VMACs.
+fn links_of(instance: &VrrpInstance) -> impl Iterator<Item = &IfName> {
+    instance.all_addresses().filter_map(|vip| vip.dev.as_ref().or(instance.interface.as_ref()))
+}
+
+fn has_vips_on_several_links(model: &Model) -> bool {
+    let mut links = model.instances.iter().flat_map(|instance| links_of(instance));
+    let first = links.next();
+    links.any(|link| Some(link) != first)
+}
+
+/// Returns the links of the instances that are not MASTER, or are about to leave that state.
 fn backup_links(engine: &Engine) -> Vec<IfIndex> {
     let mut links = Vec::new();
-    for instance in engine.instances().filter(|instance| !instance.is_master()) {
-        let settings = instance.settings();
-        for name in
-            settings.all_addresses().filter_map(|vip| vip.dev.as_ref().or(settings.interface.as_ref()))
-        {
+    for instance in engine.instances() {
+        if instance.is_master() && !instance.election().is_handing_over() {
+            continue;
+        }
+        for name in links_of(instance.settings()) {
             links.extend(engine.view().interfaces().by_name(name).map(|link| link.index));
         }
     }

@@ -166,12 +166,15 @@ impl<'a> Inspection<'a> {
                 }
             }
             // What is left is typically the default route of a management network.
-            Path::Router(_) if self.target.is_routed_by_master(client) => {
-                self.warn(DrainWarning::NoRoute(client))
-            }
-            Path::NoRoute => self.warn(DrainWarning::NoRoute(client)),
+            Path::Router(_) if self.target.is_routed_by_master(client) => self.warn_of_lost_route(client),
+            Path::NoRoute => self.warn_of_lost_route(client),
             Path::OnLink(_) | Path::Router(_) | Path::Local | Path::Other => {}
         }
+    }
+
+    fn warn_of_lost_route(&mut self, client: IpAddr) {
+        let is_up = self.lookups.is_up(self.target.interface());
+        self.warn(if is_up { DrainWarning::NoRoute(client) } else { DrainWarning::InterfaceDown });
     }
 
     fn warn(&mut self, warning: DrainWarning) {

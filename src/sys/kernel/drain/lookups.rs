@@ -3,7 +3,7 @@
 use std::io;
 use std::net::IpAddr;
 
-use netlink_packet_route::link::{InfoBridge, InfoData, LinkAttribute, LinkInfo};
+use netlink_packet_route::link::{InfoBridge, InfoData, LinkAttribute, LinkFlags, LinkInfo};
 use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use rustc_hash::FxHashMap;
 use vrrpd_host::netlink::RouteNetlinkMessage::{GetRoute, NewLink, NewRoute};
@@ -53,6 +53,11 @@ impl Lookups {
         request.attributes.push(RouteAttribute::Iif(interface.get()));
         request.attributes.push(RouteAttribute::IpProto(libc::IPPROTO_TCP as u8));
         matches!(self.requests.get(GetRoute(request)), Ok(NewRoute(route)) if route.header.kind == RouteType::Local)
+    }
+
+    pub(super) fn is_up(&mut self, interface: IfIndex) -> bool {
+        let reply = self.requests.get(request_link(interface));
+        matches!(reply, Ok(NewLink(link)) if link.header.flags.contains(LinkFlags::Up))
     }
 
     /// Whether `interface` is a bridge whose ports pass their packets through NAT, ahead of the bridge's own ingress hook.

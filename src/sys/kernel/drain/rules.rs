@@ -10,7 +10,7 @@ use rustc_hash::FxHashSet;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::{debug, warn};
 use vrrpd_model::config::FirewallTable;
-use vrrpd_model::units::{IfIndex, Instant, MacAddr};
+use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr};
 use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport, NextHop};
 use vrrpd_proto::engine::InstanceId;
 
@@ -18,7 +18,7 @@ use super::connection::Connection;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
 use super::{conntrack, neighbor, sockets};
-use crate::kernel::{SelectedRoute, now, route_to};
+use crate::kernel::{SelectedRoute, is_forwarding_off, now, route_to};
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,6 +28,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub enum RuleChange {
     Prepare { target: Arc<DrainTarget>, until: Instant },
     Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant, was_draining: bool },
+    ConfirmForwarding,
     StopForwarding,
 }
 
@@ -47,8 +48,11 @@ pub(in crate::kernel) struct DrainRules {
     policies: Policies,
     /// The predecessors that the current batch of changes has resolved; `None` for one that does not reply.
     neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
+    /// Whether IP forwarding is on, as far as the current batch of changes has read that.
+    is_routed: HashMap<Family, bool>,
     is_outdated: bool,
     is_supported: bool,
+    has_vips_on_several_links: bool,
     /// The instances whose forwarding is new in the current batch of changes.
     beginning: Vec<InstanceId>,
     /// The forwarded VIPs whose earlier connections [`Self::record_leftovers`] has yet to list.
@@ -65,8 +69,10 @@ impl DrainRules {
             table: None,
             policies: Policies::default(),
             neighbors: HashMap::new(),
+            is_routed: HashMap::new(),
             is_outdated: false,
             is_supported: true,
+            has_vips_on_several_links: false,
             beginning: Vec::new(),
             unlisted: FxHashSet::default(),
             next_check: Instant::ZERO,
@@ -82,7 +88,8 @@ impl DrainRules {
         }
     }
 
-    pub(in crate::kernel) fn check_support(&mut self) {
+    pub(in crate::kernel) fn configure(&mut self, has_vips_on_several_links: bool) {
+        self.has_vips_on_several_links = has_vips_on_several_links;
         let result = open(&mut self.table, &self.settings).and_then(DrainTable::check_support);
         self.is_supported = result.is_ok();
         self.report(DrainReport::Support(result));
@@ -97,11 +104,11 @@ impl DrainRules {
             }
             RuleChange::Forward { target, to, until, was_draining } => {
                 self.policies.prepared.remove(&instance);
+                let needs_confirmation = matches!(to, NextHop::Address(_)) && self.is_gateway(&target);
                 match self.resolve(&target, to) {
                     Some(to) if self.is_supported => {
-                        self.policies
-                            .forwarding
-                            .insert(instance, Forwarding { target, to, until, was_draining });
+                        let forwarding = Forwarding { target, to, until, was_draining, needs_confirmation };
+                        self.policies.forwarding.insert(instance, forwarding);
                         self.beginning.push(instance);
                     }
                     to => {
@@ -110,8 +117,23 @@ impl DrainRules {
                     }
                 }
             }
+            RuleChange::ConfirmForwarding => {
+                if let Some(forwarding) = self.policies.forwarding.get_mut(&instance) {
+                    forwarding.needs_confirmation = false;
+                }
+            }
             RuleChange::StopForwarding => drop(self.policies.forwarding.remove(&instance)),
         }
+    }
+
+    /// On a gateway, a single forwarded segment can break a connection that this node would have continued: the
+    /// predecessor translates it and passes it to a server, whose reply arrives here.
+    fn is_gateway(&mut self, target: &DrainTarget) -> bool {
+        self.has_vips_on_several_links && target.vips().iter().any(|vip| self.routes(Family::of(*vip)))
+    }
+
+    fn routes(&mut self, family: Family) -> bool {
+        *self.is_routed.entry(family).or_insert_with(|| !is_forwarding_off(family))
     }
 
     /// Makes the next [`Self::apply`] remove what an earlier process has left, unless an instance continues it.
@@ -142,6 +164,7 @@ impl DrainRules {
     /// Brings the table up to date. After a failure the table is deleted, so that no wrong segment is forwarded.
     pub(in crate::kernel) fn apply(&mut self) {
         self.neighbors.clear();
+        self.is_routed.clear();
         if !std::mem::take(&mut self.is_outdated) {
             return;
         }
@@ -158,8 +181,11 @@ impl DrainRules {
             }
         }
         for instance in std::mem::take(&mut self.beginning) {
-            if let Some(&Forwarding { until, to, .. }) = self.policies.forwarding.get(&instance) {
-                self.report(DrainReport::Event(DrainEvent::Forwarding { instance, until, to }));
+            if let Some(&Forwarding { until, to, needs_confirmation, .. }) =
+                self.policies.forwarding.get(&instance)
+            {
+                let event = DrainEvent::Forwarding { instance, until, to, needs_confirmation };
+                self.report(DrainReport::Event(event));
             }
         }
         if self.policies.is_empty()
@@ -188,6 +214,10 @@ impl DrainRules {
     /// Records the connections of the VIPs that this node neither held nor drained when [`Self::apply`] began to forward
     /// them. It has some only if it could not reset them, as after a link flap, so the takeover does not wait for this.
     pub(in crate::kernel) fn record_leftovers(&mut self) {
+        // The listing would delay the change that ends the dropping of segments.
+        if self.policies.forwarding.values().any(|forwarding| forwarding.needs_confirmation) {
+            return;
+        }
         let vips = std::mem::take(&mut self.unlisted);
         if !vips.is_empty()
             && !self.policies.forwarding.is_empty()

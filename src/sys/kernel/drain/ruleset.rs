@@ -39,6 +39,8 @@ pub(super) enum Set {
     Own,
     /// The VIPs of which a connection could not be recorded. All their segments are accepted.
     Overflow,
+    /// The VIPs whose unknown segments are dropped, because the predecessor has yet to confirm its drain.
+    Unconfirmed,
     /// The MAC address to which the unknown segments for a VIP are forwarded.
     Predecessors,
 }
@@ -49,6 +51,7 @@ impl Set {
             Self::Balanced => "virtual_servers",
             Self::Own => "own_connections",
             Self::Overflow => "overflow",
+            Self::Unconfirmed => "unconfirmed",
             Self::Predecessors => "predecessors",
         };
         format!("{name}_{}", Layout::of(family).suffix)
@@ -152,6 +155,7 @@ pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
             (Set::Balanced, endpoint, SetKind::Expiring),
             (Set::Own, connection, dynamic),
             (Set::Overflow, address, SetKind::Dynamic { size: u16::MAX.into() }),
+            (Set::Unconfirmed, address, SetKind::Expiring),
             (Set::Predecessors, address, SetKind::ExpiringMap(DataType::MAC_ADDRESS)),
         ];
         for (set, key, kind) in definitions {
@@ -185,7 +189,7 @@ pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Ve
     messages
 }
 
-fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
+fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
     let layout = Layout::of(family);
     let name = |set: Set| set.name(family);
     let vip = || layout.load_destination(layout.segments());
@@ -198,7 +202,8 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
     let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));
     // A fragment without a TCP header matches neither `own` nor this.
-    let unknown = layout.load_connection(layout.segments(), NetdevHook::Ingress).absent_from(&name(Set::Own));
+    let unknown =
+        || layout.load_connection(layout.segments(), NetdevHook::Ingress).absent_from(&name(Set::Own));
     [
         // Most segments match this rule, which spares them the other lookups.
         own.verdict(Verdict::Accept),
@@ -206,7 +211,8 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 6] {
         balanced.verdict(Verdict::Accept),
         recorded.verdict(Verdict::Accept),
         unrecorded.verdict(Verdict::Accept),
-        address_to_predecessor(family, device, on_ethernet(unknown)).forward(),
+        layout.load_destination(unknown()).looked_up_in(&name(Set::Unconfirmed)).verdict(Verdict::Drop),
+        address_to_predecessor(family, device, on_ethernet(unknown())).forward(),
     ]
 }
 

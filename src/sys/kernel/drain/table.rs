@@ -38,6 +38,8 @@ pub(super) struct Forwarding {
     pub(super) to: MacAddr,
     pub(super) until: Instant,
     pub(super) was_draining: bool,
+    /// Whether the segments are dropped for now.
+    pub(super) needs_confirmation: bool,
 }
 
 /// What the table should do, by instance.
@@ -222,7 +224,7 @@ impl DrainTable {
     pub(super) fn set_policies(&mut self, policies: &Policies) -> io::Result<()> {
         let mut messages = Vec::new();
         for family in FAMILIES {
-            for set in [Set::Balanced, Set::Predecessors] {
+            for set in [Set::Balanced, Set::Unconfirmed, Set::Predecessors] {
                 messages.push(self.table().flush(&set.name(family)));
             }
             for device in &self.devices {
@@ -232,11 +234,15 @@ impl DrainTable {
 
         // Instances may share a VIP, but a map has one value for it.
         let mut seen = FxHashSet::default();
-        for Forwarding { target, to, until, .. } in policies.forwarding.values() {
+        for Forwarding { target, to, until, needs_confirmation, .. } in policies.forwarding.values() {
             for &vip in target.vips().iter().filter(|vip| seen.insert(**vip)) {
                 messages.extend(self.record(target, vip, *until));
                 let member = Member { value: Some(to.0.to_vec()), ..ruleset::address_key(vip).into() };
                 messages.extend(self.add(&Set::Predecessors.name(Family::of(vip)), member, *until));
+                if *needs_confirmation {
+                    let set = Set::Unconfirmed.name(Family::of(vip));
+                    messages.extend(self.add(&set, ruleset::address_key(vip).into(), *until));
+                }
             }
             for &server in target.balanced() {
                 let set = Set::Balanced.name(Family::of(server.ip()));

@@ -107,9 +107,10 @@ impl Firewall {
         self.enqueue(Change::DropRefusals(Owner::Drain(id), vips));
     }
 
-    /// Tests whether the kernel accepts the rules of `drain_connections`. [`Self::take_drain_report`] has the result.
-    pub fn check_drain_support(&mut self) {
-        self.enqueue(Change::CheckDrainSupport);
+    /// Prepares for `drain_connections`, and tests whether the kernel accepts its rules. [`Self::take_drain_report`] has
+    /// the result.
+    pub fn configure_drains(&mut self, has_vips_on_several_links: bool) {
+        self.enqueue(Change::ConfigureDrains { has_vips_on_several_links });
     }
 
     /// Changes the rules of `drain_connections` for instance `id`.

@@ -33,7 +33,9 @@ pub(super) enum Change {
     StopDroppingTcp,
     DropRefusals(Owner, Vec<IpAddr>),
     StopDroppingRefusals(Owner),
-    CheckDrainSupport,
+    ConfigureDrains {
+        has_vips_on_several_links: bool,
+    },
     Drain(InstanceId, RuleChange),
     LoadModule,
     /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
@@ -192,7 +194,9 @@ impl Thread {
                 }
             }
             Change::StopDroppingRefusals(owner) => self.tables.wanted.unwant_all(&owner),
-            Change::CheckDrainSupport => self.drains.check_support(),
+            Change::ConfigureDrains { has_vips_on_several_links } => {
+                self.drains.configure(has_vips_on_several_links)
+            }
             Change::Drain(id, change) => self.drains.change(id, change),
             // Any query makes the kernel load the module.
             Change::LoadModule => drop(self.tables.exists(Family::V4)),

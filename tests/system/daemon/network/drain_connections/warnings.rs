@@ -1,9 +1,10 @@
 //! A node does not drain if that would be useless or harmful, and `maintenance on` prints the reason.
 
+use std::io::{Read, Write};
 use std::net::TcpListener;
 
 use super::super::connections::{Connection, command};
-use super::pair::{KEYWORD, Pair, assert_continues, assert_refused, connect, gateways, listen};
+use super::pair::{KEYWORD, Pair, assert_continues, assert_refused, connect, gateways, listen, nft};
 use crate::harness::lab::Lab;
 use crate::harness::node::Program;
 use crate::harness::protocol::Protocol;
@@ -20,6 +21,25 @@ fn a_gateway_with_a_port_forward_does_not_drain_and_the_connection_continues() {
         "it forwards 10.0.0.100:2222 to a server whose replies go to the new",
     );
     pair.wait_until_restored(1);
+    assert_continues(&mut forwarded);
+}
+
+/// The old master would pass a forwarded segment on to the server, whose reply the new master cannot translate.
+#[test]
+fn a_gateway_forwards_no_segment_before_its_predecessor_confirms_the_drain() {
+    let pair = gateways(Protocol::V3);
+    let server = listen(&pair.lab.host(3), 22);
+    let client = connect(&pair.lab.bridge, None, "10.0.0.100:2222".parse().unwrap());
+    let mut forwarded = Connection::accept(&server, client);
+    let no_answers = "add table netdev site { chain in { type filter hook ingress device eth0 priority 0; \
+                      arp daddr ip 224.0.0.18 drop; }; }";
+    nft(&pair.lab.host(2), no_answers);
+
+    pair.switch_over();
+    pair.nodes[1].assert_logged("stopped forwarding", 0);
+    forwarded.client.write_all(b"x").unwrap();
+    pair.nodes[1].wait_for_log("stopped forwarding");
+    forwarded.server.read_exact(&mut [0]).unwrap();
     assert_continues(&mut forwarded);
 }
 
@@ -73,6 +93,16 @@ fn a_drain_ends_if_another_program_deletes_its_routing_rule() {
     pair.wait_for_status(0, "its routing rules no longer accept segments for 10.0.0.100");
     assert_refused(&mut connection);
     pair.wait_until_restored(0);
+}
+
+#[test]
+fn a_drain_ends_if_its_interface_is_set_down() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    let mut connection = pair.connect(0);
+    pair.switch_over();
+    pair.nodes[0].host().ip("link set eth0 down");
+    pair.wait_for_status(0, "it does not drain, because its interface has gone down");
+    assert_refused(&mut connection);
 }
 
 #[test]
