@@ -47,8 +47,9 @@ pub enum DrainAction {
     },
     /// Undo [`Self::Keep`].
     Release(Arc<DrainTarget>),
-    /// Drop the resets with which the kernel refuses new connections. Clients still send their SYNs here until a
-    /// successor takes over, and the service may have stopped. A client that gets no answer tries again.
+    /// Drop the resets with which the kernel refuses new connections. Clients still send their SYNs here until they learn
+    /// of the successor, but the service may have stopped, and a NAT rule for local addresses no longer matches. A client
+    /// that gets no answer tries again. The instance's later actions should wait for the rules.
     DropRefusals(Arc<DrainTarget>),
     StopDroppingRefusals,
     /// Reset the connections, ahead of the queued actions. A connection whose reset cannot be sent is left alone, because

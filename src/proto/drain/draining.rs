@@ -55,10 +55,8 @@ impl Drain {
         out: &mut Vec<Action>,
     ) -> Self {
         let target = settings.target();
-        if successor_timeout.is_some() {
-            out.push(settings.action(DrainAction::DropRefusals(target.clone())));
-        }
         out.push(settings.action(DrainAction::Keep { target: target.clone(), until }));
+        out.push(settings.action(DrainAction::DropRefusals(target.clone())));
         Self {
             settings,
             began: now,
@@ -75,9 +73,7 @@ impl Drain {
     /// Removes the drain from the kernel.
     pub(super) fn release(&self, out: &mut Vec<Action>) {
         out.push(self.settings.action(DrainAction::Release(self.settings.target().clone())));
-        if self.settled_at.is_none() {
-            out.push(self.settings.action(DrainAction::StopDroppingRefusals));
-        }
+        out.push(self.settings.action(DrainAction::StopDroppingRefusals));
     }
 
     /// Ends the drain while another node may be MASTER, and lets that node stop forwarding.
@@ -119,17 +115,9 @@ impl Drain {
     }
 
     /// Records that another node is MASTER, and must advertise within `master_down_interval`.
-    pub(super) fn record_master(
-        &mut self,
-        now: Instant,
-        master_down_interval: Duration,
-        out: &mut Vec<Action>,
-    ) {
+    pub(super) fn record_master(&mut self, now: Instant, master_down_interval: Duration) {
         self.advert_deadline = self.stop_deadline.map(|_| now + master_down_interval);
-        if self.settled_at.is_none() {
-            self.settled_at = Some(now + SETTLE_TIME);
-            out.push(self.settings.action(DrainAction::StopDroppingRefusals));
-        }
+        self.settled_at.get_or_insert(now + SETTLE_TIME);
     }
 
     /// Records a priority 0 advert. A third node that takes over would not forward to this one.
@@ -141,11 +129,11 @@ impl Drain {
         }
     }
 
-    pub(super) fn record_query(&mut self, now: Instant, query: Signal, out: &mut Vec<Action>) {
+    pub(super) fn record_query(&mut self, now: Instant, query: Signal) {
         self.query = Some(query);
         // The successor's first advert may have been lost.
         if self.settled_at.is_none() {
-            self.record_master(now, self.settings.master_down_interval(), out);
+            self.record_master(now, self.settings.master_down_interval());
         }
     }
 

@@ -232,15 +232,9 @@ impl Drains {
     }
 
     /// Records the advert of another master, whose next one is due within `master_down_interval`.
-    pub(crate) fn record_master(
-        &mut self,
-        now: Instant,
-        id: InstanceId,
-        master_down_interval: Duration,
-        out: &mut Vec<Action>,
-    ) {
+    pub(crate) fn record_master(&mut self, now: Instant, id: InstanceId, master_down_interval: Duration) {
         if let Some(drain) = self.drains.get_mut(&id) {
-            drain.record_master(now, master_down_interval, out);
+            drain.record_master(now, master_down_interval);
         }
     }
 
@@ -284,7 +278,7 @@ impl Drains {
     ) -> SignalKind {
         self.unanswered.remove(&id);
         if let Some(drain) = self.drains.get_mut(&id) {
-            drain.record_query(now, query, out);
+            drain.record_query(now, query);
             self.review(now, id, out);
         }
         self.drains.get(&id).map_or(SignalKind::NotDraining, Drain::answer)

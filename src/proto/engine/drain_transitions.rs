@@ -130,7 +130,7 @@ pub(super) fn receive_advert(
     } else {
         let master_down_interval =
             DrainSettings::master_down_interval_of(instance.election(), advert.interval);
-        drains.record_master(cx.now, id, master_down_interval, cx.out);
+        drains.record_master(cx.now, id, master_down_interval);
     }
 }
 

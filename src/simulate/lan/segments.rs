@@ -118,9 +118,9 @@ pub(super) fn perform(
         DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
         DrainAction::Release(target) => hosts[host].tcp.release(target),
         DrainAction::DropRefusals(target) => {
-            hosts[host].tcp.set_awaiting_successor(instance, Some(target.clone()))
+            hosts[host].tcp.set_drain_refusals(instance, Some(target.clone()))
         }
-        DrainAction::StopDroppingRefusals => hosts[host].tcp.set_awaiting_successor(instance, None),
+        DrainAction::StopDroppingRefusals => hosts[host].tcp.set_drain_refusals(instance, None),
         DrainAction::Reset(target) => {
             for &vip in target.vips() {
                 if is_local(&hosts[host], now, vip) {

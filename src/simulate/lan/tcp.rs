@@ -55,7 +55,7 @@ pub(super) struct Tcp {
     /// The VIPs for which `fast_handover` drops the resets that refuse a connection.
     handed_over: BTreeMap<InstanceId, Vec<IpAddr>>,
     /// The VIPs for which a drain drops those resets.
-    awaiting_successor: BTreeMap<InstanceId, Arc<DrainTarget>>,
+    drain_refusals: BTreeMap<InstanceId, Arc<DrainTarget>>,
 }
 
 impl Tcp {
@@ -90,16 +90,16 @@ impl Tcp {
         self.handed_over.insert(instance, vips);
     }
 
-    pub(super) fn set_awaiting_successor(&mut self, instance: InstanceId, target: Option<Arc<DrainTarget>>) {
+    pub(super) fn set_drain_refusals(&mut self, instance: InstanceId, target: Option<Arc<DrainTarget>>) {
         match target {
-            Some(target) => self.awaiting_successor.insert(instance, target),
-            None => self.awaiting_successor.remove(&instance),
+            Some(target) => self.drain_refusals.insert(instance, target),
+            None => self.drain_refusals.remove(&instance),
         };
     }
 
     pub(super) fn drops_refusals(&self, vip: IpAddr) -> bool {
         self.handed_over.values().any(|vips| vips.contains(&vip))
-            || self.awaiting_successor.values().any(|target| target.vips().contains(&vip))
+            || self.drain_refusals.values().any(|target| target.vips().contains(&vip))
     }
 
     pub(super) fn keep(&mut self, target: &DrainTarget, until: Instant) {
@@ -128,13 +128,13 @@ impl Tcp {
 
     /// Whether the daemon has left any route or rule, expired or not.
     pub(super) fn has_drain_state(&self) -> bool {
-        !self.kept.is_empty() || !self.rules.is_empty() || !self.awaiting_successor.is_empty()
+        !self.kept.is_empty() || !self.rules.is_empty() || !self.drain_refusals.is_empty()
     }
 
     /// Returns what a new VRRP process finds in the kernel, by the host's clock, and takes over.
     pub(super) fn take_saved(&mut self, now: Instant, clock_lag: Duration) -> Vec<SavedDrain> {
         self.handed_over.clear();
-        self.awaiting_successor.clear();
+        self.drain_refusals.clear();
         let mut saved = Vec::new();
         for (vip, until) in std::mem::take(&mut self.kept) {
             saved.push(SavedDrain { vip, until, forwards_to: None });

@@ -5,6 +5,7 @@ use std::future::pending;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
@@ -18,6 +19,11 @@ use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSocket};
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, OwnInterfaces, SelectedRoute};
 use vrrpd_sys::os;
+
+/// How long a new master's VIPs wait for its rules. They usually take a few milliseconds.
+const FORWARDING_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long an old master keeps its VIPs until it drops refusals. The new master may have added them already.
+const REFUSALS_TIMEOUT: Duration = Duration::from_millis(25);
 
 /// A part of a drain action that is short enough to run between two adverts.
 #[derive(Debug, PartialEq)]
@@ -65,18 +71,18 @@ impl DrainExecutor {
         }
     }
 
-    /// Executes one step. Returns the firewall change for which the instance's VIPs must wait.
+    /// Executes one step. Returns the firewall change for which the instance's VIPs must wait, and for how long.
     pub(super) fn execute(
         &mut self,
         instance: InstanceId,
         step: DrainStep,
         firewall: &mut Firewall,
-    ) -> Option<FirewallTicket> {
+    ) -> Option<(FirewallTicket, Duration)> {
         match step {
             DrainStep::ChangeRules(change) => {
                 let is_awaited = matches!(change, RuleChange::Forward { .. }) && self.unsupported.is_none();
                 let ticket = firewall.change_drain_rules(instance, change);
-                return is_awaited.then_some(ticket);
+                return is_awaited.then_some((ticket, FORWARDING_TIMEOUT));
             }
             DrainStep::Keep { until, .. } if self.rejected == Some((instance, until)) => {}
             DrainStep::Keep { target, vips, until } => {
@@ -94,7 +100,11 @@ impl DrainExecutor {
                     error!("cannot remove the routes of a drain; check `ip rule` and `ip address`: {error}");
                 }
             }
-            DrainStep::DropRefusals(vips) => firewall.set_drain_refusals(instance, vips),
+            DrainStep::DropRefusals(vips) => {
+                let is_awaited = !vips.is_empty();
+                let ticket = firewall.set_drain_refusals(instance, vips);
+                return is_awaited.then_some((ticket, REFUSALS_TIMEOUT));
+            }
         }
         None
     }

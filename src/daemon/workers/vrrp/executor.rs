@@ -37,8 +37,6 @@ use crate::daemon::process::supervised::sleep_until;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a VIP waits for the rules of `drain_connections`. They usually take a few milliseconds.
-const FORWARDING_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a shutdown waits for FIFO readers to accept the last lines.
 pub(super) const FIFO_TIMEOUT: Duration = Duration::from_secs(1);
 /// Minimum interval between log messages about an interface or a receive socket that cannot be created.
@@ -496,8 +494,8 @@ impl Executor {
             Slice::DropRefusals(id, addresses) => self.firewall.drop_refusals(id, &addresses),
             Slice::StopDroppingRefusals(id) => self.firewall.stop_dropping_refusals(id),
             Slice::Drain(id, step) => {
-                if let Some(rules) = self.drains.execute(id, step, &mut self.firewall) {
-                    self.backlog.suspend(id, rules, kernel::now() + FORWARDING_TIMEOUT);
+                if let Some((rules, timeout)) = self.drains.execute(id, step, &mut self.firewall) {
+                    self.backlog.suspend(id, rules, kernel::now() + timeout);
                 }
             }
             Slice::SweepFirewall => self.firewall.sweep(),

@@ -102,9 +102,9 @@ impl Firewall {
     }
 
     /// Like [`Self::drop_refusals`] for a drain, which can follow a handover. An empty list ends it.
-    pub fn set_drain_refusals(&mut self, id: InstanceId, vips: Vec<IpAddr>) {
+    pub fn set_drain_refusals(&mut self, id: InstanceId, vips: Vec<IpAddr>) -> FirewallTicket {
         self.enqueue(Change::StopDroppingRefusals(Owner::Drain(id)));
-        self.enqueue(Change::DropRefusals(Owner::Drain(id), vips));
+        self.enqueue(Change::DropRefusals(Owner::Drain(id), vips))
     }
 
     /// Prepares for `drain_connections`, and tests whether the kernel accepts its rules. [`Self::take_drain_report`] has

@@ -1,7 +1,8 @@
 //! A draining node is an ordinary backup for everything but its old connections.
 
 use std::io::{ErrorKind, Read};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
@@ -70,6 +71,20 @@ fn a_connection_to_a_stopped_service_waits_for_the_successor_instead_of_being_re
             || pair.nodes[1].count_log("forwarding the TCP connections") > 0
     });
     Connection::open(&pair.lab, &listener, pair.vip()).assert_works();
+}
+
+/// Such a client also reaches a published port, whose NAT rule matches only local addresses.
+#[test]
+fn a_client_with_an_outdated_neighbor_cache_is_not_refused() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    let _draining = pair.connect(0);
+    pair.switch_over();
+    pair.lab.bridge.ip(&format!("neighbor replace {} lladdr {FIRST_MAC} dev br0", pair.vip()));
+
+    let closed_port = SocketAddr::new(pair.service().ip(), 81);
+    let result =
+        pair.lab.bridge.inside(|| TcpStream::connect_timeout(&closed_port, Duration::from_millis(500)));
+    assert_eq!(result.unwrap_err().kind(), ErrorKind::TimedOut);
 }
 
 #[test]
