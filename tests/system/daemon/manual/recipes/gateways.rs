@@ -108,7 +108,7 @@ fn a_draining_node_withdraws_its_route_and_keeps_its_connections() {
 
         assert_eq!(run_command(&first, &["switchover", "web"]).0, Some(0));
         wait_for_route_to(2);
-        assert!(first.host().ip_output("address show dev lo").contains(&prefix));
+        assert_eq!(first.host().ip_output("address show dev lo").contains(&prefix), !is_ipv6);
         exchange(&client, &server);
     }
 }
