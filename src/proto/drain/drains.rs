@@ -93,7 +93,7 @@ impl Drains {
         // Even a kernel without the rules resolves the predecessor, which can then be told not to drain.
         if let Some(predecessor) = predecessor {
             let (to, until) = (NextHop::Address(predecessor), now + settings.time());
-            self.forwardings.insert(id, Forwarding::begin(now, settings, to, until, drain.is_some(), out));
+            self.forwardings.insert(id, Forwarding::begin(settings, to, until, drain.is_some(), out));
         }
         after_vips
     }
@@ -159,8 +159,7 @@ impl Drains {
 
         if let Some(mac) = saved.forwards_to {
             let id = settings.id();
-            let forwarding =
-                Forwarding::begin(now, settings, NextHop::Installed(mac), saved.until, false, out);
+            let forwarding = Forwarding::begin(settings, NextHop::Installed(mac), saved.until, false, out);
             self.forwardings.insert(id, forwarding);
         } else {
             info!(instance = %settings.name(), "continuing the drain of the previous VRRP process");

@@ -27,24 +27,29 @@ pub(super) struct Forwarding {
     settings: DrainSettings,
     to: NextHop,
     until: Instant,
-    /// The time of the last answer, or else the beginning.
-    confirmed_at: Instant,
-    /// `None` until the rules are installed.
-    query: Option<Query>,
+    /// `None` until the rules are installed, which can take seconds on a busy host.
+    queries: Option<Queries>,
     /// Whether the rules drop the segments, until the predecessor has found that its drain does no harm.
     needs_confirmation: bool,
     has_logged_stray_answer: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Query {
+struct Queries {
     to: MacAddr,
-    at: Instant,
+    next_at: Instant,
+    /// The time of the last answer, or else of the first query.
+    confirmed_at: Instant,
+}
+
+impl Queries {
+    fn timeout_at(self) -> Instant {
+        self.confirmed_at + ANSWER_TIMEOUT
+    }
 }
 
 impl Forwarding {
     pub(super) fn begin(
-        now: Instant,
         settings: DrainSettings,
         to: NextHop,
         until: Instant,
@@ -53,15 +58,7 @@ impl Forwarding {
     ) -> Self {
         let target = settings.target().clone();
         out.push(settings.action(DrainAction::Forward { target, to, until, was_draining }));
-        Self {
-            settings,
-            to,
-            until,
-            confirmed_at: now,
-            query: None,
-            needs_confirmation: false,
-            has_logged_stray_answer: false,
-        }
+        Self { settings, to, until, queries: None, needs_confirmation: false, has_logged_stray_answer: false }
     }
 
     /// Removes the rules. `why` is for the log.
@@ -90,7 +87,7 @@ impl Forwarding {
             let (name, seconds) = (self.settings.name(), self.settings.time().as_secs());
             info!(instance = %name, "forwarding the TCP connections of {predecessor} for at most {seconds} s");
         }
-        self.query = Some(Query { to, at: now });
+        self.queries = Some(Queries { to, next_at: now, confirmed_at: now });
         self.needs_confirmation = needs_confirmation;
     }
 
@@ -123,22 +120,24 @@ impl Forwarding {
     }
 
     fn extend(&mut self, now: Instant) {
-        self.confirmed_at = now;
-        if let Some(query) = &mut self.query {
-            query.at = now + QUERY_INTERVAL;
+        if let Some(queries) = &mut self.queries {
+            queries.confirmed_at = now;
+            queries.next_at = now + QUERY_INTERVAL;
         }
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        let end = self.until.min(self.confirmed_at + ANSWER_TIMEOUT);
-        self.query.map_or(end, |query| query.at.min(end))
+        match self.queries {
+            Some(queries) => self.until.min(queries.timeout_at()).min(queries.next_at),
+            None => self.until,
+        }
     }
 
     /// Returns why the forwarding must end now, if it must.
     pub(super) fn expiry(&self, now: Instant) -> Option<&'static str> {
         if self.until <= now {
             Some("the time is up")
-        } else if self.confirmed_at + ANSWER_TIMEOUT <= now {
+        } else if self.queries.is_some_and(|queries| queries.timeout_at() <= now) {
             Some("the previous master does not confirm a drain")
         } else {
             None
@@ -146,11 +145,11 @@ impl Forwarding {
     }
 
     pub(super) fn query_if_due(&mut self, now: Instant, has_egress_hook: bool, out: &mut Vec<Action>) {
-        let Some(Query { to, .. }) = self.query.filter(|query| query.at <= now) else { return };
-        out.push(self.settings.signal(to, self.cookie(), SignalKind::Query { has_egress_hook }));
+        let Some(queries) = self.queries.filter(|queries| queries.next_at <= now) else { return };
+        out.push(self.settings.signal(queries.to, self.cookie(), SignalKind::Query { has_egress_hook }));
 
-        let pause = now.since(self.confirmed_at).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL);
-        self.query = Some(Query { to, at: now + pause });
+        let pause = now.since(queries.confirmed_at).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL);
+        self.queries = Some(Queries { next_at: now + pause, ..queries });
     }
 
     pub(super) fn status(&self) -> DrainStatus {

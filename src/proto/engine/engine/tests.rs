@@ -1,6 +1,7 @@
 //! Tests with several instances, interfaces or sockets on one host, and no peer.
 
 mod clock;
+mod drain;
 mod reload;
 
 use std::net::IpAddr;
