@@ -156,13 +156,17 @@ impl Backlog {
         self.cancel(owner, &Released::addresses(released));
 
         let Some(id) = owner else { return };
-        let Some(suspended) = self.suspended.get(&id) else { return };
-        let adds = |job: &Job| job.owner == owner && matches!(job.work, Work::Add { .. });
-        if !suspended.jobs.iter().chain(self.jobs()).any(adds) {
+        if self.suspended.contains_key(&id) && !self.has_addition(id) {
             // No addition is left that needs the rules, and a release must not wait: another router is
             // already MASTER.
             self.resume(|other, _| other == id);
         }
+    }
+
+    /// Whether the addition of some VIPs of this instance is queued or suspended.
+    fn has_addition(&self, id: InstanceId) -> bool {
+        let suspended = self.suspended.get(&id).into_iter().flat_map(|suspended| &suspended.jobs);
+        suspended.chain(self.jobs()).any(|job| job.owner == Some(id) && matches!(job.work, Work::Add { .. }))
     }
 
     fn cancel(&mut self, owner: OwnerId, released: &Released<'_>) {
@@ -252,6 +256,12 @@ impl Backlog {
     /// VIPs is useless.
     pub(super) fn firewall_timeout(&self) -> Option<Instant> {
         self.suspended.values().map(|suspended| suspended.timeout_at).min()
+    }
+
+    /// Whether an instance whose wait for firewall rules has timed out will add VIPs. One that leaves MASTER waits too,
+    /// but so briefly that a timeout is normal.
+    pub(super) fn has_timed_out_addition(&self, now: Instant) -> bool {
+        self.suspended.iter().any(|(id, suspended)| suspended.timeout_at <= now && self.has_addition(*id))
     }
 
     /// Resumes the instances whose wait for firewall rules has timed out.

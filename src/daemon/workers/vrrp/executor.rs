@@ -749,7 +749,9 @@ impl Executor {
             self.own_interfaces.enforce_settings(now);
         }
         if is_due(self.backlog.firewall_timeout(), now) {
-            error!("nftables does not respond; adding the VIPs before their rules are installed");
+            if self.backlog.has_timed_out_addition(now) {
+                error!("nftables does not respond; adding the VIPs before their rules are installed");
+            }
             self.backlog.resume_timed_out(now);
         }
 

@@ -159,6 +159,19 @@ fn a_removal_that_cancels_all_additions_does_not_wait_for_the_firewall() {
 }
 
 #[test]
+fn a_timeout_concerns_an_addition_only_if_one_is_waiting() {
+    let mut backlog = with_suspended_instance();
+    backlog.push(ID, Action::AddAddresses(addresses(1)));
+    assert!(!backlog.has_timed_out_addition(Instant::ZERO));
+    assert!(backlog.has_timed_out_addition(FIREWALL_TIMEOUT));
+
+    let mut backlog = with_suspended_instance();
+    backlog.push(ID, Action::RemoveAddresses(addresses(1)));
+    assert_eq!(ranges(&mut backlog), []);
+    assert!(!backlog.has_timed_out_addition(FIREWALL_TIMEOUT));
+}
+
+#[test]
 fn the_wait_for_the_firewall_times_out() {
     let mut backlog = with_suspended_instance();
     backlog.push(ID, Action::AddAddresses(addresses(1)));
