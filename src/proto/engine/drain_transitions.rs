@@ -118,19 +118,19 @@ pub(super) fn drain_settings(
 
 /// Passes an advert to the drain of its instance, whose election may have stopped.
 pub(super) fn receive_advert(
+    now: Instant,
     id: InstanceId,
     instance: &Instance,
     datagram: &Datagram<'_>,
     drains: &mut Drains,
-    cx: &mut Environment<'_>,
 ) {
-    let Some(advert) = instance.inspect_advert(cx.now, datagram) else { return };
+    let Some(advert) = instance.inspect_advert(now, datagram) else { return };
     if advert.priority == WirePriority::Release {
-        drains.record_resignation(cx.now, id);
+        drains.record_resignation(now, id);
     } else {
         let master_down_interval =
             DrainSettings::master_down_interval_of(instance.election(), advert.interval);
-        drains.record_master(cx.now, id, master_down_interval);
+        drains.record_master(now, id, master_down_interval);
     }
 }
 

@@ -391,7 +391,7 @@ impl Elections {
             && self.drains.needs_adverts(self.instances.id(slot))
         {
             let id = self.instances.id(slot);
-            drain_transitions::receive_advert(id, &self.instances[slot], datagram, &mut self.drains, cx);
+            drain_transitions::receive_advert(now, id, &self.instances[slot], datagram, &mut self.drains);
             self.is_timer_only = false;
         }
 

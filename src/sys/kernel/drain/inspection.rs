@@ -73,6 +73,8 @@ struct Inspection<'a> {
     /// The VIPs for which the delivery of arriving segments has been verified.
     verified: FxHashSet<IpAddr>,
     has_bridge_netfilter: FxHashMap<Family, bool>,
+    /// Whether the instance's interface is up, once that has been looked up.
+    is_up: Option<bool>,
 }
 
 impl<'a> Inspection<'a> {
@@ -92,12 +94,13 @@ impl<'a> Inspection<'a> {
             own_sockets: Vec::new(),
             verified: FxHashSet::default(),
             has_bridge_netfilter: FxHashMap::default(),
+            is_up: None,
         }
     }
 
     fn add(&mut self, of_vip: &OfVip) {
         for socket in &of_vip.sockets {
-            let connection = Connection { remote: socket.remote(), local: socket.local() };
+            let connection = Connection::from(socket);
             if self.is_own(connection) {
                 self.own_sockets.push(socket.clone());
             } else if self.is_covered(connection) {
@@ -173,7 +176,7 @@ impl<'a> Inspection<'a> {
     }
 
     fn warn_of_lost_route(&mut self, client: IpAddr) {
-        let is_up = self.lookups.is_up(self.target.interface());
+        let is_up = *self.is_up.get_or_insert_with(|| self.lookups.is_up(self.target.interface()));
         self.warn(if is_up { DrainWarning::NoRoute(client) } else { DrainWarning::InterfaceDown });
     }
 

@@ -46,10 +46,7 @@ pub(in crate::kernel) struct DrainRules {
     /// The socket stays open, because closing it waits for the kernel's pending work.
     table: Option<DrainTable>,
     policies: Policies,
-    /// The predecessors that the current batch of changes has resolved; `None` for one that does not reply.
-    neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
-    /// Whether IP forwarding is on, as far as the current batch of changes has read that.
-    is_routed: HashMap<Family, bool>,
+    batch: BatchLookups,
     is_outdated: bool,
     is_supported: bool,
     has_vips_on_several_links: bool,
@@ -68,8 +65,7 @@ impl DrainRules {
             settings,
             table: None,
             policies: Policies::default(),
-            neighbors: HashMap::new(),
-            is_routed: HashMap::new(),
+            batch: BatchLookups::default(),
             is_outdated: false,
             is_supported: true,
             has_vips_on_several_links: false,
@@ -105,7 +101,7 @@ impl DrainRules {
             RuleChange::Forward { target, to, until, was_draining } => {
                 self.policies.prepared.remove(&instance);
                 let needs_confirmation = matches!(to, NextHop::Address(_)) && self.is_gateway(&target);
-                match self.resolve(&target, to) {
+                match self.batch.resolve(&target, to) {
                     Some(to) if self.is_supported => {
                         let forwarding = Forwarding { target, to, until, was_draining, needs_confirmation };
                         self.policies.forwarding.insert(instance, forwarding);
@@ -129,11 +125,8 @@ impl DrainRules {
     /// On a gateway, a single forwarded segment can break a connection that this node would have continued: the
     /// predecessor translates it and passes it to a server, whose reply arrives here.
     fn is_gateway(&mut self, target: &DrainTarget) -> bool {
-        self.has_vips_on_several_links && target.vips().iter().any(|vip| self.routes(Family::of(*vip)))
-    }
-
-    fn routes(&mut self, family: Family) -> bool {
-        *self.is_routed.entry(family).or_insert_with(|| !is_forwarding_off(family))
+        self.has_vips_on_several_links
+            && target.vips().iter().any(|vip| self.batch.is_routed(Family::of(*vip)))
     }
 
     /// Makes the next [`Self::apply`] remove what an earlier process has left, unless an instance continues it.
@@ -146,25 +139,9 @@ impl DrainRules {
         self.is_outdated |= !std::mem::take(&mut self.policies).is_empty();
     }
 
-    fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
-        let address = match to {
-            NextHop::Installed(mac) => return Some(mac),
-            NextHop::Address(address) => address,
-        };
-        let resolve = || match neighbor::resolve(target.interface(), address) {
-            Ok(mac) => Some(mac),
-            Err(error) => {
-                warn!("cannot forward TCP connections to {address} on {}: {error}", target.interface_name());
-                None
-            }
-        };
-        *self.neighbors.entry((target.interface(), address)).or_insert_with(resolve)
-    }
-
     /// Brings the table up to date. After a failure the table is deleted, so that no wrong segment is forwarded.
     pub(in crate::kernel) fn apply(&mut self) {
-        self.neighbors.clear();
-        self.is_routed.clear();
+        self.batch = BatchLookups::default();
         if !std::mem::take(&mut self.is_outdated) {
             return;
         }
@@ -272,12 +249,39 @@ impl DrainRules {
     }
 }
 
+/// What has been looked up for the current batch of changes, which may concern thousands of instances.
+#[derive(Default)]
+struct BatchLookups {
+    /// The MAC addresses of the predecessors; `None` for one that does not reply.
+    neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
+    is_routed: HashMap<Family, bool>,
+}
+
+impl BatchLookups {
+    fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
+        let address = match to {
+            NextHop::Installed(mac) => return Some(mac),
+            NextHop::Address(address) => address,
+        };
+        let resolve = || match neighbor::resolve(target.interface(), address) {
+            Ok(mac) => Some(mac),
+            Err(error) => {
+                warn!("cannot forward TCP connections to {address} on {}: {error}", target.interface_name());
+                None
+            }
+        };
+        *self.neighbors.entry((target.interface(), address)).or_insert_with(resolve)
+    }
+
+    /// Whether IP forwarding is on.
+    fn is_routed(&mut self, family: Family) -> bool {
+        *self.is_routed.entry(family).or_insert_with(|| !is_forwarding_off(family))
+    }
+}
+
 /// Returns this node's open connections on `vips`. It visits every connection of the host.
 fn list_connections(vips: &FxHashSet<IpAddr>) -> io::Result<FxHashSet<Connection>> {
-    let mut connections = FxHashSet::default();
-    for socket in sockets::list(vips)? {
-        connections.insert(Connection { remote: socket.remote(), local: socket.local() });
-    }
+    let mut connections: FxHashSet<Connection> = sockets::list(vips)?.iter().map(Connection::from).collect();
     connections.extend(conntrack::list(vips)?.iter().map(|translated| translated.connection));
     Ok(connections)
 }
