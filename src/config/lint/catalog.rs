@@ -85,6 +85,16 @@ pub static ALL: &[Lint] = &[
         remedy: "Remove `old_unicast_checksum` from all nodes, unless a peer runs keepalived 1.3.6 or older.",
     },
     Lint {
+        code: "client-probe-locks-out",
+        title: "a client probe can get its node blocked",
+        why: "A `tcp` probe connects without logging in. After `max_connect_errors` such connections, MySQL and MariaDB \
+              block the node's address, also for replication. sshd logs each one, and fail2ban's aggressive mode bans \
+              the address.",
+        example: "vrrp_instance db { client_probe tcp 10.0.0.100:3306 ... }",
+        remedy: "Probe an HTTP health check on the VIP, or use `ping`. To keep the probe, set `skip_name_resolve` on the \
+                 database servers, or add the nodes to fail2ban's `ignoreip`, and allow this lint.",
+    },
+    Lint {
         code: "client-probe-not-of-vip",
         title: "a client probe does not probe a VIP of its instance",
         why: "vrrpd reports the result as the state of the instance's VIPs. A probe of another address can pass while \

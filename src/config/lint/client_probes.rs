@@ -29,6 +29,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                 );
                 add("client-probe-not-of-vip", text);
             }
+            if let Some(harm) = harm_of(probe) {
+                add("client-probe-locks-out", format!("`{probe}` {harm}"));
+            }
         }
         if let Some(endpoint) = client_probe.balanced_destination(model, &traffic) {
             let text = format!(
@@ -37,6 +40,24 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("client-probe-of-virtual-server", text);
         }
+    }
+}
+
+/// Describes how the server on a well-known port punishes a client that connects without logging in.
+fn harm_of(probe: &Probe) -> Option<&'static str> {
+    const SSH: u16 = 22;
+    const MYSQL: u16 = 3306;
+    let Probe::Tcp(endpoint) = probe else { return None };
+    match endpoint.port {
+        SSH => Some(
+            "makes sshd log every run, and fail2ban can then ban this node; probe the service that clients use, or use \
+             `ping`",
+        ),
+        MYSQL => Some(
+            "counts as a failed handshake in MySQL and MariaDB, which then block this node's address, also for \
+             replication; set `skip_name_resolve` on the servers, or probe an HTTP health check",
+        ),
+        _ => None,
     }
 }
 

@@ -155,11 +155,21 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80")),
         ),
         (
+            "client-probe-locks-out",
+            instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:3306")),
+            instance("a", 1, &format!("{VIP}\n client_probe http://10.0.0.100:9200/")),
+        ),
+        (
+            "client-probe-locks-out",
+            instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:22")),
+            instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:443")),
+        ),
+        (
             "client-probe-of-virtual-server",
             server("10.0.0.100", "delay_loop 6")
                 .replace(VIP, &format!("{VIP}\n client_probe http://10.0.0.100/")),
             server("10.0.0.100", "delay_loop 6")
-                .replace(VIP, &format!("{VIP}\n client_probe tcp 10.0.0.100:22")),
+                .replace(VIP, &format!("{VIP}\n client_probe tcp 10.0.0.100:25")),
         ),
         (
             "client-probe-of-virtual-server",
