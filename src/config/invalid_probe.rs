@@ -1,5 +1,7 @@
 //! The ways in which a `probe` line can be invalid.
 
+use vrrpd_model::config::ClientProbeTiming;
+
 /// Why a `probe` line is invalid. Each message also says what to write instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -99,9 +101,43 @@ pub enum InvalidProbe {
     #[error("`{0}` needs a value")]
     NoValue(String),
     /// An option occurs twice.
-    #[error("`{0}` is given twice; write a second `probe` line instead")]
+    #[error("`{0}` is given twice; write a second line instead")]
     Repeated(String),
     /// A word follows the last argument.
     #[error("unexpected argument `{0}`; `interval`, `timeout` and further probes each need their own line")]
     Surplus(String),
+    /// A word in a `client_probe` line is neither an argument nor an option.
+    #[error(
+        "unexpected argument `{0}`; the options are `interval`, `timeout` and `fall`, and after a URL also `status`, \
+         `host`, `contains` and `ca_file`"
+    )]
+    UnknownClientOption(String),
+    /// The `interval` or `timeout` of a `client_probe` is malformed or out of range.
+    #[error(
+        "expected {} to {} seconds after `{option}`, found {}",
+        ClientProbeTiming::TIMES.start().as_secs_f64(),
+        ClientProbeTiming::TIMES.end().as_secs_f64(),
+        quoted(value)
+    )]
+    Seconds {
+        /// The name of the option.
+        option: String,
+        /// The argument after it, which is empty at the end of the line.
+        value: String,
+    },
+    /// The `fall` of a `client_probe` is malformed or out of range.
+    #[error(
+        "expected a whole number from {} to {} after `fall`, found {}",
+        ClientProbeTiming::FALLS.start(),
+        ClientProbeTiming::FALLS.end(),
+        quoted(.0)
+    )]
+    Fall(String),
+    /// `interval`, `timeout` or `fall` occurs twice in a `client_probe` line.
+    #[error("`{0}` is given twice; remove one of them")]
+    RepeatedTiming(String),
+}
+
+fn quoted(value: &str) -> String {
+    if value.is_empty() { "nothing".to_owned() } else { format!("`{value}`") }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{
-    HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Probe, Route, Rule, UnicastPeer,
-    VirtualAddress,
+    ClientProbeTiming, HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Probe, Route, Rule,
+    UnicastPeer, VirtualAddress,
 };
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
@@ -104,7 +104,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) reset_connections: bool,
     pub(crate) fast_handover: Option<bool>,
     pub(crate) drain_connections: Option<Duration>,
-    pub(crate) client_probes: Vec<Probe>,
+    pub(crate) client_probes: Vec<(Probe, ClientProbeTiming)>,
     /// Whether the block lists any VIP, even on a line that was rejected.
     pub(crate) lists_vips: bool,
     pub(crate) vmac_xmit_base: Option<Position>,

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use vrrpd_model::config::{AnnounceLimits, ClientProbe, DynamicInterfaces, Model, VrrpInstance};
+use vrrpd_model::config::{
+    AnnounceLimits, ClientProbe, ClientProbeTiming, DynamicInterfaces, Model, VrrpInstance,
+};
 use vrrpd_model::units::IfName;
 
 use super::global_scripts::ConfiguredBlocks;
@@ -177,9 +179,12 @@ fn polled_interfaces(instances: &[InstanceDraft], all_polled: bool) -> Vec<IfNam
 
 fn take_client_probes(instances: &mut [InstanceDraft]) -> Vec<ClientProbe> {
     let mut client_probes = Vec::new();
-    for draft in instances.iter_mut().filter(|draft| !draft.client_probes.is_empty()) {
-        let probes = std::mem::take(&mut draft.client_probes);
-        client_probes.push(ClientProbe { instance: draft.name.value.clone(), probes });
+    for draft in instances {
+        let (probes, timings): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut draft.client_probes).into_iter().unzip();
+        if let Some(timing) = timings.into_iter().reduce(ClientProbeTiming::max) {
+            client_probes.push(ClientProbe { instance: draft.name.value.clone(), probes, timing });
+        }
     }
     client_probes
 }

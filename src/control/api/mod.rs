@@ -46,7 +46,7 @@ pub use status::{
 pub(crate) use status::{Unavailable, takeovers};
 pub use verdict::Verdict;
 pub(crate) use vip::VerdictProblem;
-pub use vip::{VipStatus, VipVerdict};
+pub use vip::{EndedOutage, VipStatus, VipVerdict};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,
 };

@@ -41,7 +41,7 @@ open_enum! {
         Pending = "pending",
         /// The last run has succeeded.
         Passing = "passing",
-        /// At least three runs in a row have failed.
+        /// At least `fall` runs in a row have failed.
         Failing = "failing",
     }
 }

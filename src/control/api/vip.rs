@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::health::{Code, Severity};
 
+use super::common::Timestamp;
 use super::states::Verification;
 use super::verdict::Verdict;
 
@@ -27,6 +28,9 @@ pub struct VipStatus {
     /// The node whose client probe is the evidence for `verified` or `failed`.
     #[serde(default)]
     pub observer: Option<String>,
+    /// The latest time in which a client probe was failing, once that has ended. Omitted if none is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_outage: Option<Box<EndedOutage>>,
     /// What the verdict adds to this node's list of problems.
     #[serde(skip)]
     pub(crate) problems: Vec<VerdictProblem>,
@@ -42,6 +46,21 @@ impl VipStatus {
             _ => format!("held by {holder}"),
         }
     }
+}
+
+/// A time in which a client probe was failing. An observer keeps its last one until it is restarted or upgraded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndedOutage {
+    /// The name or address of the node that held the VIPs.
+    pub holder: String,
+    /// The node that ran the probe.
+    pub observer: String,
+    /// When the first failed run began.
+    pub since: Timestamp,
+    /// When a run succeeded again, the master changed, or the probe paused.
+    pub until: Timestamp,
+    /// The last failure.
+    pub error: String,
 }
 
 /// A health problem of an instance that follows from the verdict on its VIPs.

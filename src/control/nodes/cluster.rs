@@ -9,6 +9,7 @@ use super::finding::{Finding, FindingKind};
 use super::report::{NodeReport, escape};
 use super::router::{Member, VirtualRouter};
 use super::view::{Contact, NodeView};
+use crate::api::Timestamp;
 
 /// How long states must overlap to count as simultaneous. This node's own status may be cached for half as long.
 const MIN_OVERLAP: TimeDelta = TimeDelta::milliseconds(500);
@@ -72,6 +73,11 @@ impl<'a> Cluster<'a> {
 
     pub(super) fn label(&self, node: usize) -> &str {
         &self.labels[node]
+    }
+
+    /// Converts a time in the report of `node` to this node's clock.
+    pub(super) fn local_time(&self, node: usize, reported: Timestamp) -> Timestamp {
+        self.views[node].local_time(reported)
     }
 
     /// Names the nodes of `members`, as in `lb1, lb2 and lb3`.

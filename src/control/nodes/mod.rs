@@ -43,6 +43,8 @@ pub(crate) use overview_cache::OverviewCache;
 pub use progress::Progress;
 pub use reload::ReloadQuery;
 pub(crate) use report::escape;
-pub use report::{CheckReport, ClientProbeReport, InstanceReport, NodeReport, ServiceReport, SilentLink};
+pub use report::{
+    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
+};
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
 pub use view::{Contact, NodeView};

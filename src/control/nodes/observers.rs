@@ -1,9 +1,11 @@
 //! Collects what the client probes of a virtual router's backups show about its master.
 
+use vrrpd_proto::track::FailureKind;
+
 use super::cluster::Cluster;
 use super::report::ClientProbeReport;
 use super::router::{Member, VirtualRouter};
-use crate::api::{ClientProbeState, Verification};
+use crate::api::{ClientProbeState, EndedOutage, Verification};
 
 /// The nodes that run a client probe against the current master.
 #[derive(Default)]
@@ -17,6 +19,7 @@ pub(super) struct Observers<'a> {
 pub(super) struct FailingObserver<'a> {
     pub(super) member: Member<'a>,
     pub(super) error: &'a str,
+    pub(super) kind: FailureKind,
 }
 
 impl<'a> Observers<'a> {
@@ -24,13 +27,19 @@ impl<'a> Observers<'a> {
     pub(super) fn of(cluster: &Cluster<'_>, router: &VirtualRouter<'a>, master: Option<Member<'_>>) -> Self {
         let mut observers = Self::default();
         for member in router.members() {
-            let Some(ClientProbeReport { state, error }) = &member.report.client_probe else { continue };
+            let Some(ClientProbeReport { state, error, failure, .. }) = &member.report.client_probe else {
+                continue;
+            };
             if is_outdated(cluster, router, member, master) {
                 continue;
             }
             match state {
                 ClientProbeState::Passing => observers.passing.push(member),
-                ClientProbeState::Failing => observers.failing.push(FailingObserver { member, error }),
+                ClientProbeState::Failing => observers.failing.push(FailingObserver {
+                    member,
+                    error,
+                    kind: failure.unwrap_or_default(),
+                }),
                 ClientProbeState::Pending => observers.has_pending = true,
                 ClientProbeState::Paused | ClientProbeState::Other(_) => {}
             }
@@ -62,8 +71,55 @@ impl<'a> Observers<'a> {
     }
 }
 
+/// Returns what to check if the client probe of the node `observer` fails against the node `holder`.
+pub(crate) fn probe_remedy(kind: FailureKind, holder: &str, observer: &str) -> String {
+    let own_fault =
+        format!("If clients are served, check the firewall and the routes of {observer} instead.");
+    match kind {
+        FailureKind::Refused => format!(
+            "On {holder}, check that the service runs and listens on the VIP (`ss -lntu`), and that no firewall rule \
+             rejects or limits its connections. {own_fault}"
+        ),
+        FailureKind::Silent => format!(
+            "On {holder}, check that the firewall accepts the probe from {observer}, and that the route back works. \
+             {own_fault}"
+        ),
+        FailureKind::Slow => format!(
+            "The service on {holder} accepts the connection, but answers late. Check its load and its backends. If it \
+             is normally that slow, add a longer `timeout` to the `client_probe` line."
+        ),
+        FailureKind::Response => format!(
+            "The service on {holder} is reachable, but does not respond as expected. Check its log and its backends, \
+             and the arguments of the `client_probe` line."
+        ),
+        FailureKind::Local => {
+            format!(
+                "The error is on {observer}, so {holder} may be serving its clients. Correct the error there."
+            )
+        }
+        FailureKind::Unknown => format!("On {holder}, check the service and the firewall. {own_fault}"),
+    }
+}
+
+/// Returns the latest outage that any node's client probe has seen, among those that have ended.
+pub(super) fn last_outage(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<EndedOutage> {
+    let mut outages = Vec::new();
+    for member in router.members() {
+        let Some(outage) = &member.report.probe_outage else { continue };
+        let holder = router.members().find(|other| cluster.source(*other) == outage.master);
+        outages.push(EndedOutage {
+            holder: holder.map_or(outage.master.to_string(), |holder| cluster.label(holder.node).to_owned()),
+            observer: cluster.label(member.node).to_owned(),
+            since: cluster.local_time(member.node, outage.since),
+            until: cluster.local_time(member.node, outage.until),
+            error: outage.error.clone(),
+        });
+    }
+    outages.into_iter().max_by_key(|outage| outage.until)
+}
+
 /// Whether the report of `observer` predates a failover, and concerns the previous master.
-fn is_outdated(
+pub(super) fn is_outdated(
     cluster: &Cluster<'_>,
     router: &VirtualRouter<'_>,
     observer: Member<'_>,

@@ -10,6 +10,7 @@ use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::visible_within;
 use vrrpd_proto::health::Failure;
 use vrrpd_proto::takeover::services::ServiceState;
+use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::State;
 
 use crate::api::{CheckState, ClientProbeState, InstanceState, ReportedServiceState, SCHEMA, Timestamp};
@@ -99,6 +100,12 @@ pub struct InstanceReport {
     /// The result of the instance's `client_probe` against `master`. Omitted while the probe is paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_probe: Option<ClientProbeReport>,
+    /// The last outage that the instance's `client_probe` has seen, once it has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe_outage: Option<OutageReport>,
+    /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub acts_on_master: bool,
     /// Set if no adverts arrive for the instance, although they do for another member of its sync group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_link: Option<SilentLink>,
@@ -108,8 +115,30 @@ pub struct InstanceReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientProbeReport {
     pub state: ClientProbeState,
-    /// The last failure of a failing probe, without the query of its URL.
+    /// The failure of the last run, without the query of its URL.
     #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// How far the failed run has got: `local`, `silent`, `refused`, `slow` or `response`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FailureKind>,
+    /// When the last run began that `master` has answered, by the reporting node's clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answered_at: Option<Timestamp>,
+    /// How long `fall` runs take at most, in milliseconds. Version 1.1.0 reports neither this nor `answered_at`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fails_after_ms: Option<u32>,
+}
+
+/// A time in which a `client_probe` was failing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageReport {
+    /// The source address of the master's adverts.
+    pub master: IpAddr,
+    /// When the first failed run began, by the reporting node's clock.
+    pub since: Timestamp,
+    /// When a run succeeded again, the master changed, or the probe paused.
+    pub until: Timestamp,
+    /// The last failure, without the query of its URL.
     pub error: String,
 }
 
@@ -180,6 +209,9 @@ impl NodeReport {
             instance.role_checks.truncate(MAX_FAILURES);
             if let Some(probe) = &mut instance.client_probe {
                 probe.error = visible_within(&probe.error, MAX_ERROR_LEN);
+            }
+            if let Some(outage) = &mut instance.probe_outage {
+                outage.error = visible_within(&outage.error, MAX_ERROR_LEN);
             }
         }
 

@@ -39,9 +39,17 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             .map(|name| Failure::Check((*name).to_owned()))
     };
     let instances = settings.instances.iter().map(|one| InstanceReport {
+        probe_outage: None,
+        acts_on_master: false,
         client_probe: words.iter().find_map(|word| {
             let state = word.strip_prefix("+probe_")?.to_owned().into();
-            Some(ClientProbeReport { state, error: "tcp 192.0.2.100:80 failed".to_owned() })
+            Some(ClientProbeReport {
+                state,
+                error: "tcp 192.0.2.100:80 failed".to_owned(),
+                failure: None,
+                answered_at: None,
+                fails_after_ms: None,
+            })
         }),
         silent_link: words.iter().find(|word| word.starts_with("+group")).map(|word| SilentLink {
             group_master: [192, 0, 2, 2].into(),

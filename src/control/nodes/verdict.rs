@@ -4,13 +4,14 @@ use std::net::IpAddr;
 
 use vrrpd_proto::doctor::quote;
 use vrrpd_proto::health::{Code, Failure};
+use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::State;
 
 use super::backups::{BackupClassifier, ClassifiedBackup};
 use super::cluster::{Cluster, UnavailableNode};
 use super::finding::{Finding, FindingKind};
 use super::holder::{Holder, why_not_master, why_still_master};
-use super::observers::{FailingObserver, Observers};
+use super::observers::{FailingObserver, Observers, last_outage, probe_remedy};
 use super::obstacle::Obstacle;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
@@ -47,7 +48,7 @@ pub(super) fn assess<'a>(
     match holder {
         Holder::Node(master) => {
             builder.check_master(master, &backups);
-            builder.check_client_probes(cluster.label(master.node), Some(master));
+            builder.check_client_probes(cluster.label(master.node), Some(master), &backups);
             builder.check_omissions(master);
             builder.check_standbys(cluster.label(master.node), Some(master), &backups);
         }
@@ -80,6 +81,7 @@ impl<'a> VerdictBuilder<'a> {
             remedy: None,
             verification: Verification::Unverified,
             observer: None,
+            last_outage: last_outage(topology.cluster(), router).map(Box::new),
             problems: Vec::new(),
         };
         Self { topology, cluster: topology.cluster(), router, status, findings: Vec::new() }
@@ -186,7 +188,12 @@ impl<'a> VerdictBuilder<'a> {
     }
 
     /// Judges the node `holder` by the client probes of the other nodes. `master` is its instance, if it gives a report.
-    fn check_client_probes(&mut self, holder: &str, master: Option<Member<'_>>) {
+    fn check_client_probes(
+        &mut self,
+        holder: &str,
+        master: Option<Member<'_>>,
+        backups: &[ClassifiedBackup<'_>],
+    ) {
         let observers = Observers::of(self.cluster, self.router, master);
         self.status.verification = observers.verification();
         if let Some(passing) = observers.passing() {
@@ -195,19 +202,26 @@ impl<'a> VerdictBuilder<'a> {
             for &failing in observers.failing() {
                 self.add_failing_observer(failing, label);
             }
-        } else if let Some(&FailingObserver { member, error }) = observers.failing().first() {
+        } else if let Some(&FailingObserver { member, error, kind }) = observers.failing().first() {
             let label = self.cluster.label(member.node);
             self.status.observer = Some(label.to_owned());
             let text = format!("is held by {holder}, but the client probe from {label} fails: {error}");
             let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
-            self.add(VipVerdict::MasterFailing, finding, Some(Code::ClientProbeFailed.remedy().to_owned()));
+            let mut remedy = probe_remedy(kind, holder, label);
+            // A wrong or late response usually comes from backends that all nodes share.
+            let may_move = matches!(kind, FailureKind::Refused | FailureKind::Silent | FailureKind::Unknown);
+            if may_move && backups.iter().any(ClassifiedBackup::is_healthy) {
+                let name = argument(master.unwrap_or(member).report);
+                remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");
+            }
+            self.add(VipVerdict::MasterFailing, finding, Some(remedy));
         }
     }
 
     /// Reports a client probe that fails although that of the node `passing` succeeds.
     fn add_failing_observer(
         &mut self,
-        FailingObserver { member, error }: FailingObserver<'_>,
+        FailingObserver { member, error, .. }: FailingObserver<'_>,
         passing: &str,
     ) {
         let label = self.cluster.label(member.node);
@@ -248,7 +262,7 @@ impl<'a> VerdictBuilder<'a> {
         let unserved: Vec<Member<'_>> = self.router.members().filter(is_unserved).collect();
         if unserved.is_empty() {
             let holder = address.to_string();
-            self.check_client_probes(&holder, None);
+            self.check_client_probes(&holder, None, backups);
             self.check_polls(address);
             return self.check_standbys(&holder, None, backups);
         }

@@ -1,15 +1,15 @@
 //! The part of the configuration that any local user may see. It has no passwords, scripts or mail addresses.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{
-    InitialState, MetricNames, Model, OwnInterface, Preemption, RoleChecks, TableAtStop, Tracked,
-    VrrpInstance,
+    ClientProbeTiming, InitialState, MetricNames, Model, OwnInterface, Preemption, RoleChecks, TableAtStop,
+    Tracked, VrrpInstance,
 };
 use vrrpd_model::units::Family;
 
@@ -95,6 +95,11 @@ pub(crate) struct InstanceDescription {
     pub(crate) group: Option<String>,
     pub(crate) priority: u8,
     pub(crate) preempt: bool,
+    /// Whether the instance preempts, and has no `preempt_delay`.
+    pub(crate) preempts_at_once: bool,
+    /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
+    pub(crate) acts_on_master: bool,
+    pub(crate) client_probe: Option<ClientProbeTiming>,
     pub(crate) initial_state: InitialState,
     /// `notify_deleted`: removal by a reload is reported as DELETED instead of FAULT.
     pub(crate) reports_deleted: bool,
@@ -141,9 +146,14 @@ impl Description {
                 groups.entry(name.as_str()).or_insert(&group.name);
             }
         }
+        let acting = instances_that_act_on_master(model);
+        let timings: HashMap<_, _> =
+            model.client_probes.iter().map(|one| (&one.instance, one.timing)).collect();
         let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
         let instances = identified.map(|(instance, identity)| InstanceDescription {
             group: groups.get(instance.name.as_str()).map(|name| (*name).clone()),
+            acts_on_master: acting.contains(&instance.name),
+            client_probe: timings.get(&instance.name).copied(),
             ..InstanceDescription::of(instance, identity)
         });
         let node = model.global.router_id.as_deref().unwrap_or(node);
@@ -176,6 +186,25 @@ impl Description {
     }
 }
 
+/// Returns the names of the instances for which a notify script, a FIFO or a service acts when they become MASTER.
+fn instances_that_act_on_master(model: &Model) -> HashSet<&String> {
+    let has_fifo = model.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
+    let mut names = HashSet::new();
+    for instance in model.instances.iter().filter(|instance| has_fifo || instance.notify.runs_on_master()) {
+        names.insert(&instance.name);
+    }
+    for takeover in model.takeovers.iter().filter(|takeover| takeover.services().next().is_some()) {
+        names.extend(&takeover.members);
+    }
+    // The script of one member may start the service behind the VIP of another.
+    for group in &model.sync_groups {
+        if group.notify.runs_on_master() || group.members.iter().any(|member| names.contains(member)) {
+            names.extend(&group.members);
+        }
+    }
+    names
+}
+
 impl InstanceDescription {
     fn of(instance: &VrrpInstance, identity: Identity) -> Self {
         let address = |address| {
@@ -193,6 +222,9 @@ impl InstanceDescription {
             group: None,
             priority: instance.priority.get(),
             preempt: instance.preemption != Preemption::Never,
+            preempts_at_once: instance.preemption == Preemption::Immediate,
+            acts_on_master: false,
+            client_probe: None,
             initial_state: instance.initial_state,
             reports_deleted: instance.notify.reports_deleted,
             down_timer_adverts: instance.down_timer_adverts,

@@ -100,13 +100,17 @@ fn client_probes<'a>(
         let Some(probe) = cache.status_of(instance).and_then(|status| status.client_probe.as_ref()) else {
             continue;
         };
-        let detail = match &probe.state {
+        let mut detail = match &probe.state {
             ClientProbeState::Paused(reason) => reason.to_string(),
             ClientProbeState::Pending(None) => "no result yet".to_owned(),
-            ClientProbeState::Pending(Some(error)) => format!("not counted yet: {error}"),
+            ClientProbeState::Pending(Some(failure)) => format!("not counted yet: {}", failure.text),
             ClientProbeState::Passing => "succeeded".to_owned(),
-            ClientProbeState::Failing(error) => error.to_string(),
+            ClientProbeState::Failing(failure) => failure.text.to_string(),
         };
+        if let Some(vip) = probe.skipped_vip {
+            detail +=
+                &format!("; the probe of {vip} is paused, because the master does not have that VIP yet");
+        }
         let (state, since) = ((&probe.state).into(), cache.clock().at(probe.since));
         probes.push(ClientProbe { name: instance.name.clone(), state, since, detail });
     }

@@ -18,8 +18,10 @@ use super::description::InstanceDescription;
 use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
-use crate::api::{SCHEMA, Timestamp};
-use crate::nodes::{CheckReport, ClientProbeReport, InstanceReport, NodeReport, ServiceReport, SilentLink};
+use crate::api::{SCHEMA, Timestamp, WallClock};
+use crate::nodes::{
+    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
+};
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
 /// fail, and a backup needs a master down interval to preempt.
@@ -156,7 +158,9 @@ pub(crate) fn node_report<'a>(
             role_checks,
             waits_for: waits_for(status),
             services,
-            client_probe: client_probe(status),
+            client_probe: client_probe(described, status, cache.clock()),
+            probe_outage: probe_outage(status, cache.clock()),
+            acts_on_master: described.acts_on_master,
             silent_link: silent_link(described, status),
         });
     }
@@ -176,14 +180,35 @@ pub(crate) fn node_report<'a>(
     report.escaped()
 }
 
-fn client_probe(status: &InstanceStatus) -> Option<ClientProbeReport> {
-    let state = &status.client_probe.as_ref()?.state;
-    let error = match state {
+fn client_probe(
+    described: &InstanceDescription,
+    status: &InstanceStatus,
+    clock: WallClock,
+) -> Option<ClientProbeReport> {
+    let probe = status.client_probe.as_ref()?;
+    let failure = match &probe.state {
         ClientProbeState::Paused(_) => return None,
-        ClientProbeState::Pending(_) | ClientProbeState::Passing => String::new(),
-        ClientProbeState::Failing(error) => error.to_string(),
+        ClientProbeState::Pending(None) | ClientProbeState::Passing => None,
+        ClientProbeState::Pending(Some(failure)) | ClientProbeState::Failing(failure) => Some(failure),
     };
-    Some(ClientProbeReport { state: state.into(), error })
+    let time_to_fail = described.client_probe.unwrap_or_default().time_to_fail();
+    Some(ClientProbeReport {
+        state: (&probe.state).into(),
+        error: failure.map(|failure| failure.text.to_string()).unwrap_or_default(),
+        failure: failure.map(|failure| failure.kind),
+        answered_at: probe.answered_run.map(|began| clock.at(began)),
+        fails_after_ms: Some(time_to_fail.as_millis().try_into().unwrap_or(u32::MAX)),
+    })
+}
+
+fn probe_outage(status: &InstanceStatus, clock: WallClock) -> Option<OutageReport> {
+    let outage = status.client_probe.as_ref()?.last_outage.as_ref()?;
+    Some(OutageReport {
+        master: outage.master,
+        since: clock.at(outage.since),
+        until: clock.at(outage.until),
+        error: outage.failure.text.to_string(),
+    })
 }
 
 fn silent_link(described: &InstanceDescription, status: &InstanceStatus) -> Option<SilentLink> {

@@ -13,8 +13,8 @@ use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
 use super::{admin, changes, legacy, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
-    BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, InstanceState, NodeExplanation,
-    Quorum, ServerExplanation, VirtualServer, Weight,
+    BfdProblem, Change, EndedOutage, Explanation, Health, Instance, InstanceExplanation, InstanceState,
+    NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
 };
 use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
@@ -42,6 +42,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
         lines.push(format!("{} cannot become MASTER: {}", instance.name, instance.faults.join(", ")));
     }
     lines.extend(instance_details(instance));
+    lines.extend(why.vips.iter().filter_map(ended_outage));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
 
     paragraphs([
@@ -81,7 +82,18 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
+    lines.extend(node.vips.iter().filter_map(ended_outage).take(MAX_EXPLAINED));
     paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
+}
+
+fn ended_outage(vip: &VipStatus) -> Option<String> {
+    let EndedOutage { holder, observer, since, until, error } = vip.last_outage.as_deref()?;
+    Some(format!(
+        "The client probe of {} from {observer} was failing from {} until {}, while {holder} was MASTER: {error}",
+        vip.name,
+        time(*since),
+        time(*until)
+    ))
 }
 
 fn sentences(lines: Vec<String>, style: Style) -> String {

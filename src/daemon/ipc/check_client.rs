@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Probe, Scheduling, TlsClient};
 use vrrpd_model::text::{Redacted, visible_within};
 use vrrpd_proto::balancer::{CheckFailure, Outcome, ServerProbe, SmtpFault};
+use vrrpd_proto::track::{ClientFailure, Flow};
 use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TlsFiles, Vips};
 
 use crate::daemon::process::confinement::Confinement;
@@ -44,6 +45,8 @@ pub(crate) enum Job {
     RealServer(Arc<ServerProbe>),
     /// The probes of a `vrrp_script`, with their common timeout.
     Script(Arc<[Probe]>, Duration, Closing),
+    /// The `client_probe` lines of an instance, with their common timeout.
+    Client(Arc<[Probe]>, Duration, Closing),
 }
 
 /// The result of one run. Unlike [`Outcome`], it cannot set a weight.
@@ -53,6 +56,11 @@ pub(crate) enum RunOutcome {
     Failed(Redacted, Option<SmtpFault>),
     /// A local error prevented the run, so the state of the server is unknown.
     Unknown(String),
+    /// The result of a [`Job::Client`].
+    Client {
+        failure: Option<ClientFailure>,
+        flows: Vec<Flow>,
+    },
 }
 
 impl RunOutcome {
@@ -60,13 +68,19 @@ impl RunOutcome {
     pub(crate) fn sanitized(self, job: &Job) -> Self {
         let limit = match job {
             Job::RealServer(_) => MAX_REASON_LEN,
-            Job::Script(..) => ProbeFailure::MAX_LEN,
+            Job::Script(..) | Job::Client(..) => ProbeFailure::MAX_LEN,
         };
         let sanitize = |reason: &str| visible_within(reason, limit - "...".len());
         match self {
             Self::Passed => Self::Passed,
             Self::Failed(reason, smtp) => Self::Failed(reason.map(sanitize), smtp),
             Self::Unknown(reason) => Self::Unknown(sanitize(&reason)),
+            Self::Client { failure, mut flows } => {
+                flows.truncate(Flow::MAX_PER_RUN);
+                let failure =
+                    failure.map(|failure| ClientFailure { text: failure.text.map(sanitize), ..failure });
+                Self::Client { failure, flows }
+            }
         }
     }
 }
@@ -87,6 +101,9 @@ impl From<RunOutcome> for Outcome {
             RunOutcome::Passed => Self::Passed { weight: None },
             RunOutcome::Failed(reason, smtp) => Self::Failed(CheckFailure::Network { reason, smtp }),
             RunOutcome::Unknown(reason) => Self::Unknown(reason),
+            RunOutcome::Client { .. } => {
+                Self::Unknown("the check client has sent an invalid result".to_owned())
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{ClientProbe, Model, Probe, VrrpScript};
 use vrrpd_model::units::{Instant, stable_hash};
-use vrrpd_proto::track::{ProbeKey, RunResult};
+use vrrpd_proto::track::{ClientFailure, ClientRun, Flow, ProbeKey, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
 use vrrpd_sys::kernel;
 
@@ -21,10 +21,17 @@ pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
 /// Maximum number of client probes in one request, which the VRRP process prepares without sending an advert in between.
 pub(crate) const MAX_RUNS_PER_REQUEST: usize = 16;
 /// Upper limit of the bytes that one result takes in a datagram, with both forms of its text.
-const BYTES_PER_RESULT: usize = 2 * ProbeFailure::MAX_LEN + 64;
+const BYTES_PER_RESULT: usize = 2 * ProbeFailure::MAX_LEN + 64 + Flow::MAX_PER_RUN * BYTES_PER_FLOW;
+const BYTES_PER_FLOW: usize = 48;
 
-/// The result of one run of a check's probes.
-pub(crate) type ProbeResult = (ProbeKey, RunResult);
+/// The result of one run of the probes with this key.
+pub(crate) type ProbeResult = (ProbeKey, ProbeReport);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ProbeReport {
+    Check(RunResult),
+    Client(ClientRun),
+}
 
 /// A datagram from the VRRP process to the checker process.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +40,42 @@ pub(crate) enum ProbeRequest {
     /// [`Subscriber`] sends.
     Resend,
     /// Requests one run of each of these client probes.
-    RunClientProbes { requested_at: Instant, keys: Vec<ProbeKey> },
+    RunClientProbes { requested_at: Instant, runs: Vec<ClientRunRequest> },
 }
 
 impl ProbeRequest {
-    /// Upper limit of the length of a datagram. A key or a time takes at most 10 bytes.
-    pub(crate) const MAX_LEN: usize = 10 * (MAX_RUNS_PER_REQUEST + 2);
+    /// Upper limit of the length of a datagram. A number takes at most 10 bytes.
+    pub(crate) const MAX_LEN: usize = 10 * (2 * MAX_RUNS_PER_REQUEST + 2);
+}
+
+/// One run of a client probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClientRunRequest {
+    pub(crate) key: ProbeKey,
+    /// One bit for each of the first 64 lines, which keeps the size of a request fixed. Later lines always run.
+    skipped_lines: u64,
+}
+
+impl ClientRunRequest {
+    /// Requests a run without the lines at the positions `skipped`.
+    pub(crate) fn new(key: ProbeKey, skipped: impl Iterator<Item = usize>) -> Self {
+        Self { key, skipped_lines: skipped.fold(0, |bits, line| bits | Self::bit(line)) }
+    }
+
+    /// Returns those of the client probe's `lines` that must run.
+    pub(crate) fn select(self, lines: &[Probe]) -> Vec<Probe> {
+        let mut selected = Vec::new();
+        for (position, line) in lines.iter().enumerate() {
+            if self.skipped_lines & Self::bit(position) == 0 {
+                selected.push(line.clone());
+            }
+        }
+        selected
+    }
+
+    fn bit(position: usize) -> u64 {
+        if position < u64::BITS as usize { 1 << position } else { 0 }
+    }
 }
 
 /// All probes that the checker process runs.
@@ -104,23 +141,36 @@ impl ResultListener {
         Subscriber::new(socket, capacity, "probe results from the checker process").map(Self)
     }
 
-    /// Requests one run of the client probes `keys`.
-    pub(crate) fn request_runs(&self, requested_at: Instant, keys: Vec<ProbeKey>) {
-        let request = ProbeRequest::RunClientProbes { requested_at, keys };
+    /// Requests runs of client probes.
+    pub(crate) fn request_runs(&self, requested_at: Instant, runs: Vec<ClientRunRequest>) {
+        let request = ProbeRequest::RunClientProbes { requested_at, runs };
         self.0.send(&postcard::to_stdvec(&request).unwrap_or_default());
     }
 
     /// Waits for the next batch of results. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Vec<ProbeResult> {
         let results = self.0.next().await.into_iter().take(MAX_RESULTS_PER_MESSAGE);
-        results.map(|(key, result)| (key, sanitized(&result))).collect()
+        results.map(|(key, result)| (key, sanitized(result))).collect()
     }
 }
 
 /// Rebuilds a result that an unprivileged process has sent: it is not from the future, and its text is bounded and escaped.
-fn sanitized(result: &RunResult) -> RunResult {
-    let cause = || result.output.clone().unwrap_or_default().visible_within(ProbeFailure::MAX_LEN);
-    RunResult::of_probes(result.at.min(kernel::now()), (!result.is_success()).then(cause))
+fn sanitized(report: ProbeReport) -> ProbeReport {
+    let now = kernel::now();
+    match report {
+        ProbeReport::Check(result) => {
+            let cause = || result.output.clone().unwrap_or_default().visible_within(ProbeFailure::MAX_LEN);
+            ProbeReport::Check(RunResult::of_probes(result.at.min(now), (!result.is_success()).then(cause)))
+        }
+        ProbeReport::Client(ClientRun { began, failure, mut flows }) => {
+            flows.truncate(Flow::MAX_PER_RUN);
+            let failure = failure.map(|failure| ClientFailure {
+                text: failure.text.visible_within(ProbeFailure::MAX_LEN),
+                ..failure
+            });
+            ProbeReport::Client(ClientRun { began: began.min(now), failure, flows })
+        }
+    }
 }
 
 #[cfg(test)]
@@ -150,8 +200,9 @@ mod tests {
     async fn a_forged_result_is_bounded_and_escaped() {
         let (sender, receiver) = UnixDatagram::pair().unwrap();
         let forged = RunResult::of_probes(Instant::MAX, Some("\n".repeat(1_000).into()));
-        sender.send(&postcard::to_stdvec(&vec![(ProbeKey(1), forged)]).unwrap()).unwrap();
-        let (_, result) = ResultListener::new(receiver.into()).unwrap().next().await.remove(0);
+        sender.send(&postcard::to_stdvec(&vec![(ProbeKey(1), ProbeReport::Check(forged))]).unwrap()).unwrap();
+        let (_, report) = ResultListener::new(receiver.into()).unwrap().next().await.remove(0);
+        let ProbeReport::Check(result) = report else { panic!("{report:?}") };
         let cause = result.output.unwrap();
         assert!(result.at <= kernel::now() && cause.len() < 500 && !cause.contains('\n'), "{cause}");
     }

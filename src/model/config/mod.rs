@@ -38,7 +38,7 @@ pub use balancing::{
     Balancing, ConnectionTimeouts, FirewallMarks, Given, SyncDaemon, TableAtStop, TlsClient,
 };
 pub use bfd::BfdInstance;
-pub use client_probe::ClientProbe;
+pub use client_probe::{ClientProbe, ClientProbeTiming};
 pub use drain::{DrainObstacle, DrainScope};
 pub use dump_options::{DumpOptions, JsonVersion};
 pub use fence::{FenceAction, FenceNode, Fences};

@@ -85,6 +85,11 @@ pub struct NotifyScripts {
 }
 
 impl NotifyScripts {
+    /// Whether a script runs when the instance or sync group enters MASTER.
+    pub fn runs_on_master(&self) -> bool {
+        self.master.is_some() || self.every.is_some()
+    }
+
     /// Whether any script is configured.
     pub fn has_any(&self) -> bool {
         self.commands().next().is_some()

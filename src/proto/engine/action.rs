@@ -39,6 +39,8 @@ pub enum Action {
     /// Count the connections of the draining instances, after the queued actions. The result comes back as
     /// [`super::Event::Drain`].
     CountConnections(Vec<CountTarget>),
+    /// Run the client probe of an instance that has begun to hear a master, or another master than before.
+    MasterChanged(InstanceId),
     /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.
     AddStatics(HeldResources),
     /// Remove the given static rules and routes, then the addresses. A missing entry is not an error.

@@ -400,9 +400,14 @@ impl Elections {
                 if self.vmac_wait.includes(slot) && self.instances[slot].is_advert_of_master(now, datagram) {
                     self.vmac_wait.record_successor(slot);
                 }
+                let has_client_probes = !cx.model.client_probes.is_empty();
+                let is_unheard = has_client_probes && !self.instances[slot].hears(now, datagram.source);
                 self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                     instance.receive(now, datagram, out)
                 });
+                if is_unheard && self.instances[slot].hears(now, datagram.source) {
+                    cx.out.push(Action::MasterChanged(self.instances.id(slot)));
+                }
                 self.review_hold(slot, cx);
                 if self.instances[slot].is_master() {
                     self.foreign_routers.record_delivery(now, slot, datagram.source);

@@ -173,15 +173,16 @@ impl Code {
                 Critical,
                 "Lasting failure on the MASTER",
                 "Repair what `vrrpd status` reports on the MASTER. If another node is healthy, run \
-                 `vrrpd switchover --release` on the MASTER first.",
+                 `vrrpd switchover --release NAME` on the MASTER first.",
             ),
             Self::ClientProbeFailed => (
                 "client_probe_failed",
                 Critical,
                 "Client probe failing",
-                "On the MASTER, check that the service runs and listens on the VIP, and that the firewall accepts its \
-                 port. A client probe never moves the VIP. If a backup is healthy, you can move the VIP to it with \
-                 `vrrpd switchover` on the MASTER.",
+                "Follow the probe's error. If the connection is refused or times out, check on the MASTER that the \
+                 service listens on the VIP and that the firewall accepts its port. If the response is wrong or late, \
+                 check the service's backends. If clients are served, check the firewall and the routes of the node \
+                 that probes.",
             ),
             Self::AdvertsMissing => (
                 "adverts_missing",

@@ -3,6 +3,7 @@
 
 mod address_table;
 mod client_probe;
+mod client_run;
 mod file;
 mod interface;
 mod link_delay;
@@ -12,7 +13,10 @@ mod run_result;
 mod script;
 
 pub use address_table::LinkAddress;
-pub use client_probe::{ClientProbeMonitor, ClientProbeState, ClientProbeStatus, HeardMaster, PauseReason};
+pub use client_probe::{
+    ClientProbeMonitor, ClientProbeState, ClientProbeStatus, HeardMaster, PauseReason, ProbeOutage,
+};
+pub use client_run::{ClientFailure, ClientRun, FailureKind, Flow, FlowProtocol};
 pub use file::{Effect, effect_of_file, number_in_file};
 pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;

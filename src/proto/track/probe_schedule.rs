@@ -37,6 +37,10 @@ impl ProbeRun {
         Self { key, timeout, started: now }
     }
 
+    pub fn started(self) -> Instant {
+        self.started
+    }
+
     /// Returns the same run for a start that has been delayed until `now`.
     #[must_use]
     pub fn starting_at(self, now: Instant) -> Self {

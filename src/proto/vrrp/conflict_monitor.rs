@@ -16,7 +16,7 @@ use super::log_limiter::PacketMessage;
 use super::notifier::notice;
 use super::state::{Peer, State};
 use crate::packet::vrrp::{peek, stated_interval};
-use crate::packet::{Datagram, DecodeError, Freshness, HeaderError};
+use crate::packet::{Datagram, DecodeError, Freshness, HeaderError, Listing};
 
 /// The conflicts of one instance with other hosts.
 #[derive(Debug, Default)]
@@ -24,6 +24,8 @@ pub(super) struct ConflictMonitor {
     conflicts: Conflicts,
     /// One of the instance's VIPs from the latest advert that had a different list.
     shared_vip: Option<IpAddr>,
+    /// The instance's advertised VIPs that the last valid advert has left out.
+    unlisted_vips: Box<[IpAddr]>,
 }
 
 impl ConflictMonitor {
@@ -40,6 +42,20 @@ impl ConflictMonitor {
     /// Returns one of the instance's VIPs that a recent advert has listed together with other VIPs.
     pub(super) fn vip_in_other_list(&self, now: Instant) -> Option<IpAddr> {
         self.shared_vip.filter(|_| self.has_seen_other_vips(now))
+    }
+
+    pub(super) fn is_unlisted(&self, vip: IpAddr) -> bool {
+        self.unlisted_vips.contains(&vip)
+    }
+
+    /// Records the VIPs of a valid advert.
+    pub(super) fn record_listing(&mut self, settings: &VrrpInstance, listing: Listing<'_>) {
+        // The lists are usually equal, which avoids the quadratic search.
+        self.unlisted_vips = if listing.iter().eq(own_addresses(settings)) {
+            Box::default()
+        } else {
+            own_addresses(settings).filter(|own| listing.iter().all(|theirs| theirs != *own)).collect()
+        };
     }
 
     /// Ends the conflicts that have expired.

@@ -1,5 +1,6 @@
 //! One `vrrp_instance`: connects its [`Election`] to the parts that handle adverts, VIPs, conflicts and notifications.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -175,6 +176,16 @@ impl Instance {
             Adverts::From(..) if is_in_maintenance && self.may_reject_master => Adverts::Unknown,
             adverts => adverts,
         }
+    }
+
+    /// Whether `sender` is the master whose adverts the instance receives.
+    pub(crate) fn hears(&self, now: Instant, sender: IpAddr) -> bool {
+        matches!(self.adverts(now), Adverts::From(master, _) if master == sender)
+    }
+
+    /// Whether the last valid advert has left out `vip`, which this instance advertises.
+    pub fn is_unlisted(&self, vip: IpAddr) -> bool {
+        self.monitor.is_unlisted(vip)
     }
 
     /// Records that a reload has created the instance, so that its peers may still have other settings.
@@ -398,6 +409,7 @@ impl Instance {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
                 self.may_reject_master = false;
                 self.adverts_in_fault += 1;
+                self.monitor.record_listing(self.election.settings(), advert.listing);
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
             return;
@@ -416,6 +428,7 @@ impl Instance {
             }
         };
         self.may_reject_master = false;
+        self.monitor.record_listing(cx.settings(), advert.listing);
         let is_consistent = check_consistency(from, &advert, cx);
         let has_our_addresses = self.codec.check_addresses(from, &advert, cx);
         if has_our_addresses {

@@ -1,6 +1,7 @@
 //! `DNS_CHECK`: passes if a query is answered without an error (RFC 1035).
 
 use socket2::{Protocol, Type};
+use tokio::net::UdpSocket;
 use vrrpd_host::random_u64;
 use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::units::any_bytes::bytes_of;
@@ -25,16 +26,19 @@ const INTERNET: u16 = 1;
 
 pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
-    let result = deadline.limit(resolve(target, kind, name)).await;
+    let result = deadline.limit(resolve(&open(target)?, kind, name)).await;
     result.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
 }
 
+pub(super) fn open(target: &Target) -> Result<UdpSocket, ProbeError> {
+    socket(target, Type::DGRAM, Protocol::UDP)
+}
+
 /// Sends one DNS query and waits for its response, without a time limit.
-pub(super) async fn resolve(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
+pub(super) async fn resolve(socket: &UdpSocket, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let id = random_u64() as u16;
     let query = query(id, kind, name.unwrap_or_default())?;
-    let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
-    exchange(&socket, &query, |response| evaluate(id, response)).await
+    exchange(socket, &query, |response| evaluate(id, response)).await
 }
 
 fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {

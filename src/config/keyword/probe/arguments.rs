@@ -3,6 +3,9 @@
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
+use vrrpd_model::config::ClientProbeTiming;
+
+use super::timing::TimingOptions;
 use crate::invalid_probe::InvalidProbe;
 use crate::keyword::line::{Line, Rejected};
 use crate::keyword::script::located_words;
@@ -17,6 +20,8 @@ pub(super) struct Arguments {
     rest: Peekable<IntoIter<Word>>,
     /// Position of the last word that was read, where a missing argument is reported.
     last: Position,
+    /// `None` in a `probe` line, whose timing is that of its block.
+    timing: Option<TimingOptions>,
 }
 
 impl Arguments {
@@ -38,11 +43,34 @@ impl Arguments {
         let locate =
             |(at, word): (usize, String)| Word { text: word.into(), position: text.position.plus(at) };
         let words: Vec<Word> = words.into_iter().map(locate).collect();
-        Ok(Self { rest: words.into_iter().peekable(), last: line.position() })
+        Ok(Self { rest: words.into_iter().peekable(), last: line.position(), timing: None })
     }
 
-    pub(super) fn next(&mut self) -> Option<Word> {
+    /// Accepts the timing options of a `client_probe` wherever an optional argument may stand.
+    pub(super) fn with_timing(self) -> Self {
+        Self { timing: Some(TimingOptions::default()), ..self }
+    }
+
+    /// Returns the timing that the options so far have set.
+    pub(super) fn into_timing(self) -> ClientProbeTiming {
+        self.timing.unwrap_or_default().into_timing()
+    }
+
+    fn next(&mut self) -> Option<Word> {
         self.rest.next().inspect(|word| self.last = word.position)
+    }
+
+    /// Returns the next argument, if there is one. The timing options before it are parsed and skipped.
+    pub(super) fn optional(&mut self) -> Result<Option<Word>, Rejected> {
+        while let Some(word) = self.next() {
+            let Some(timing) = self.timing.as_mut().filter(|_| TimingOptions::NAMES.contains(&&*word)) else {
+                return Ok(Some(word));
+            };
+            let value = self.rest.next();
+            let result = timing.set(&word, value.as_deref().unwrap_or_default());
+            result.map_err(|error| invalid(value.as_ref().unwrap_or(&word), error))?;
+        }
+        Ok(None)
     }
 
     pub(super) fn peek(&mut self) -> Option<&str> {
@@ -65,8 +93,8 @@ impl Arguments {
     }
 
     /// Fails if an argument is left.
-    pub(super) fn finish(mut self) -> Result<(), Rejected> {
-        match self.next() {
+    pub(super) fn finish(&mut self) -> Result<(), Rejected> {
+        match self.optional()? {
             Some(word) => Err(invalid(&word, InvalidProbe::Surplus(word.to_string()))),
             None => Ok(()),
         }

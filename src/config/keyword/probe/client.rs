@@ -1,14 +1,20 @@
 //! The `client_probe` line of a `vrrp_instance`.
 //!
-//! It has the arguments of `probe`, but an invalid line is only ignored, because monitoring must not stop the daemon.
+//! It has the arguments of `probe`, and options for its timing. An invalid line is only ignored, because monitoring must
+//! not stop the daemon.
 
-use super::kind::parse_arguments;
+use vrrpd_model::text::nearest;
+
+use super::kind::{arguments_of, parse_arguments};
+use super::timing::TimingOptions;
 use crate::draft::InstanceDraft;
+use crate::invalid_probe::InvalidProbe;
 use crate::keyword::line::{Line, LineResult, Rejected};
 use crate::problem_kind::ProblemKind;
 
 pub(in crate::keyword) fn parse(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let probe = parse_arguments(line).map_err(not_fatal)?;
+    let mut arguments = arguments_of(line).map_err(not_fatal)?.with_timing();
+    let probe = parse_arguments(&mut arguments, line).map_err(not_fatal)?;
     let position = line.first()?.position;
     for interface in probe.interfaces() {
         if !line.context.accepts_interface(interface, position) {
@@ -16,12 +22,19 @@ pub(in crate::keyword) fn parse(draft: &mut InstanceDraft, line: &mut Line<'_, '
             return Err(line.ignored(position, what));
         }
     }
-    draft.client_probes.push(probe);
+    draft.client_probes.push((probe, arguments.into_timing()));
     Ok(())
 }
 
 fn not_fatal(rejected: Rejected) -> Rejected {
     let problem = match rejected.problem {
+        ProblemKind::Probe {
+            error: InvalidProbe::Surplus(word) | InvalidProbe::UnknownOption(word),
+            suggestion,
+        } => {
+            let suggestion = suggestion.or_else(|| nearest(&word, TimingOptions::NAMES).map(str::to_owned));
+            ProblemKind::ClientProbe { error: InvalidProbe::UnknownClientOption(word), suggestion }
+        }
         ProblemKind::Probe { error, suggestion } => {
             let suggestion = suggestion.map(|text| match text.strip_prefix("probe ") {
                 Some(arguments) => format!("client_probe {arguments}"),

@@ -19,7 +19,7 @@ pub(super) fn parse(arguments: &mut Arguments) -> Result<DnsProbe, Rejected> {
     let server = arguments.required("the server's address after `dns`")?;
     let endpoint = Written::split(&server, &server).endpoint(DnsProbe::DEFAULT_PORT)?;
     let name = domain(&arguments.required("the name to query, such as `example.com` or `.`,")?, &server)?;
-    let kind = arguments.next().map(|word| record_type(&word)).transpose()?.unwrap_or_default();
+    let kind = arguments.optional()?.map(|word| record_type(&word)).transpose()?.unwrap_or_default();
     Ok(DnsProbe { endpoint, name, kind })
 }
 

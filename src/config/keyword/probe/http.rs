@@ -48,7 +48,7 @@ pub(super) fn parse(
         ca_file: None,
     };
     let mut seen = Vec::new();
-    while let Some(option) = arguments.next() {
+    while let Some(option) = arguments.optional()? {
         if seen.contains(&option.to_string()) {
             return Err(invalid(&option, InvalidProbe::Repeated(option.to_string())));
         }

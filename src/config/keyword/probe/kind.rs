@@ -13,7 +13,7 @@ use crate::text::is_blank;
 
 /// Parses a `probe` line.
 pub(in crate::keyword) fn parse(line: &mut Line<'_, '_>) -> Result<Probe, Rejected> {
-    let probe = parse_arguments(line)?;
+    let probe = parse_arguments(&mut arguments_of(line)?, line)?;
     let position = line.first()?.position;
     for interface in probe.interfaces() {
         line.context.check_interface(interface, position);
@@ -21,16 +21,20 @@ pub(in crate::keyword) fn parse(line: &mut Line<'_, '_>) -> Result<Probe, Reject
     Ok(probe)
 }
 
-/// Parses the arguments of a `probe` or `client_probe` line, without looking up the interfaces that they name.
-pub(super) fn parse_arguments(line: &mut Line<'_, '_>) -> Result<Probe, Rejected> {
+/// Splits a `probe` or `client_probe` line into its arguments.
+pub(super) fn arguments_of(line: &mut Line<'_, '_>) -> Result<Arguments, Rejected> {
     cut_value::check_line(line.all(), line.context);
-    let mut arguments = Arguments::of(line)?;
+    Arguments::of(line)
+}
+
+/// Parses the arguments of `line`, without looking up the interfaces that they name.
+pub(super) fn parse_arguments(arguments: &mut Arguments, line: &Line<'_, '_>) -> Result<Probe, Rejected> {
     let kind = arguments.required("`tcp`, `dns`, `ping` or a URL")?;
     let probe = match (&*kind, http::split_scheme(&kind)) {
-        (_, Some((tls, rest))) => Probe::Http(http::parse(&kind, tls, rest, &mut arguments, line.context)?),
-        ("tcp", _) => Probe::Tcp(tcp(&mut arguments)?),
-        ("dns", _) => Probe::Dns(dns::parse(&mut arguments)?),
-        ("ping", _) => Probe::Ping(ping::parse(&mut arguments)?),
+        (_, Some((tls, rest))) => Probe::Http(http::parse(&kind, tls, rest, arguments, line.context)?),
+        ("tcp", _) => Probe::Tcp(tcp(arguments)?),
+        ("dns", _) => Probe::Dns(dns::parse(arguments)?),
+        ("ping", _) => Probe::Ping(ping::parse(arguments)?),
         (other, _) => {
             let suggestion = intended(other, arguments.peek());
             return Err(mistyped(&kind, InvalidProbe::UnknownKind(other.to_owned()), suggestion));

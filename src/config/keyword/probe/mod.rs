@@ -12,6 +12,7 @@ mod kind;
 mod ping;
 #[cfg(test)]
 mod tests;
+mod timing;
 
 pub(super) use self::client::parse as parse_client_probe;
 pub(super) use self::kind::parse;

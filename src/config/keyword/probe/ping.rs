@@ -14,7 +14,7 @@ use crate::text::Word;
 pub(super) fn parse(arguments: &mut Arguments) -> Result<PingProbe, Rejected> {
     let mut addresses = Vec::new();
     let mut interface = None;
-    while let Some(word) = arguments.next() {
+    while let Some(word) = arguments.optional()? {
         match &*word {
             "dev" if interface.is_some() => {
                 return Err(invalid(&word, InvalidProbe::Repeated(word.to_string())));

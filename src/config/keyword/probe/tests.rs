@@ -2,6 +2,7 @@
 
 use vrrpd_model::config::{HttpProbe, Probe};
 
+use super::timing::TimingOptions;
 use crate::tests::{VALID, on_fake_host, reading, request};
 use crate::{Level, Reading, Request, format, read};
 
@@ -283,9 +284,52 @@ fn a_client_probe_has_the_arguments_of_a_probe() {
 }
 
 #[test]
+fn every_kind_of_client_probe_takes_the_timing_options() {
+    for (lines, period, timeout, time_to_fail) in [
+        ("tcp 192.0.2.1:80", 2.0, 2.0, 6.0),
+        ("tcp 192.0.2.1:80 timeout 5", 2.0, 5.0, 9.0),
+        ("http://192.0.2.1/ interval 10 contains timeout fall 2", 10.0, 10.0, 20.0),
+        ("dns 192.0.2.1 example.com timeout 0.5 A", 2.0, 0.5, 4.5),
+        ("dns 192.0.2.1 fall fall 1", 2.0, 2.0, 2.0),
+        ("ping 192.0.2.1 timeout 9 192.0.2.2", 3.0, 9.0, 15.0),
+        ("ping 192.0.2.1 timeout 1 fall 5\nclient_probe ping 192.0.2.2", 2.0, 2.0, 10.0),
+    ] {
+        let (reading, problems) = on_fake_host(&VALID.replace("@@", &format!("client_probe {lines}")));
+        assert_eq!(problems, "", "{lines}");
+        let timing = reading.for_start().unwrap().client_probes[0].timing;
+        let times = [timing.period(), timing.timeout(), timing.time_to_fail()];
+        assert_eq!(times.map(|time| time.as_secs_f64()), [period, timeout, time_to_fail], "{lines}");
+    }
+}
+
+#[test]
+fn an_invalid_timing_is_reported_with_its_range() {
+    for (options, expected) in [
+        ("timeout 0", "expected 0.1 to 300 seconds after `timeout`, found `0`"),
+        ("timeout 5s", "0.1 to 300 seconds"),
+        ("interval -1", "0.1 to 300 seconds after `interval`"),
+        ("interval 99999999999999999999", "0.1 to 300 seconds"),
+        ("interval", "0.1 to 300 seconds after `interval`, found nothing"),
+        ("fall 0", "from 1 to 100 after `fall`"),
+        ("fall 1.5", "from 1 to 100"),
+        ("fall 2 fall 3", "`fall` is given twice"),
+        ("rise 2", "the options are `interval`, `timeout` and `fall`"),
+    ] {
+        for probe in ["tcp 192.0.2.1:80", "http://192.0.2.1/"] {
+            let (reading, printed) =
+                on_fake_host(&VALID.replace("@@", &format!("client_probe {probe} {options}")));
+            assert!(printed.contains(expected), "{options}: {printed}");
+            assert!(reading.diagnostics().any(|one| one.fails_check() && one.is_harmful()), "{options}");
+        }
+    }
+}
+
+#[test]
 fn an_invalid_client_probe_fails_the_check_and_is_ignored_at_a_start() {
-    let mistakes =
-        MISTAKES.iter().map(|(arguments, ..)| *arguments).filter(|arguments| !arguments.contains('{'));
+    let mistakes = MISTAKES.iter().map(|(arguments, ..)| *arguments).filter(|arguments| {
+        !arguments.contains('{')
+            && !TimingOptions::NAMES.iter().any(|name| arguments.contains(&format!(" {name} ")))
+    });
     for arguments in mistakes.chain(["ping 192.0.2.1 dev absent0", "tcp [fe80::1%absent0]:80"]) {
         let (reading, printed) =
             on_fake_host(&VALID.replace("@@", &format!("@vrrpd client_probe {arguments}")));

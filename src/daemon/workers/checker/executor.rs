@@ -1,6 +1,9 @@
 //! Runs health checks in the calling process: a check client, or a checker process that needs none.
 
+use std::time::Duration;
+
 use vrrpd_model::config::TlsClient;
+use vrrpd_proto::track::ClientFailure;
 use vrrpd_sys::checker::{ProbeContext, ProbeSet, ProbeTls, TlsFileSource, Vips, run_probe};
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -39,14 +42,11 @@ impl Executor {
             }
             Job::Script(probes, timeout, closing) => {
                 let set = ProbeSet::new(probes, *closing, &mut self.probe_tls);
-                let timeout = *timeout;
-                self.tasks.spawn(id, async move {
-                    match set.run(timeout).await {
-                        Ok(()) => RunOutcome::Passed,
-                        Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
-                        Err(failure) => RunOutcome::Failed(failure.into_text(), None),
-                    }
-                });
+                self.tasks.spawn(id, run_check(set, *timeout));
+            }
+            Job::Client(probes, timeout, closing) => {
+                let set = ProbeSet::new(probes, *closing, &mut self.probe_tls);
+                self.tasks.spawn(id, run_client_probe(set, *timeout));
             }
         }
     }
@@ -65,4 +65,21 @@ impl Executor {
         let ended = self.tasks.next().await;
         ended.into_iter().map(|(id, outcome)| (id, outcome.unwrap_or_else(panicked))).collect()
     }
+}
+
+async fn run_check(set: ProbeSet, timeout: Duration) -> RunOutcome {
+    match set.run(timeout).await {
+        Ok(()) => RunOutcome::Passed,
+        Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
+        Err(failure) => RunOutcome::Failed(failure.into_text(), None),
+    }
+}
+
+async fn run_client_probe(set: ProbeSet, timeout: Duration) -> RunOutcome {
+    let failure = match set.run(timeout).await {
+        Ok(()) => None,
+        Err(failure) if failure.is_shortage() => return RunOutcome::Unknown(failure.to_string()),
+        Err(failure) => Some(ClientFailure { kind: failure.kind(), text: failure.into_text() }),
+    };
+    RunOutcome::Client { failure, flows: set.flows() }
 }

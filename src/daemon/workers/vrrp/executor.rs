@@ -319,6 +319,8 @@ impl Executor {
             }
             Action::Drain(id, action) => self.perform_drain(id, action, driver.engine()),
             Action::CountConnections(targets) => self.drains.request_count(targets),
+            // The client probes have seen it.
+            Action::MasterChanged(_) => {}
             Action::AddStatics(statics) => self.backlog.add_statics(statics),
             Action::RemoveStatics(statics) => self.backlog.remove_statics(statics),
             Action::Service(call) => {

@@ -6,9 +6,9 @@ use std::os::fd::OwnedFd;
 use rustc_hash::FxHashMap;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Engine, ScriptId};
-use vrrpd_proto::track::{ProbeKey, RunResult};
+use vrrpd_proto::track::{ClientRun, ProbeKey, RunResult};
 
-use crate::daemon::ipc::probes::{ProbeResult, ResultListener, key_of};
+use crate::daemon::ipc::probes::{ClientRunRequest, ProbeReport, ResultListener, key_of};
 
 /// The socket from the checker process, and the checks whose results are wanted.
 pub(super) struct ProbeResults {
@@ -28,18 +28,20 @@ impl ProbeResults {
             engine.view().probed_checks().map(|(id, check)| (key_of(check.settings()), id)).collect();
     }
 
-    /// Requests one run of the client probes `keys`.
-    pub(super) fn request_runs(&self, now: Instant, keys: Vec<ProbeKey>) {
-        self.listener.request_runs(now, keys);
+    /// Requests runs of client probes.
+    pub(super) fn request_runs(&self, now: Instant, runs: Vec<ClientRunRequest>) {
+        self.listener.request_runs(now, runs);
     }
 
     /// Waits for the next batch of results. Cancel-safe.
     pub(super) async fn next(&mut self) -> ResultBatch {
         let mut batch = ResultBatch::default();
-        for (key, result) in self.listener.next().await {
-            match self.checks.get(&key) {
-                Some(id) => batch.of_checks.push((*id, result)),
-                None => batch.others.push((key, result)),
+        for (key, report) in self.listener.next().await {
+            match report {
+                ProbeReport::Check(result) => {
+                    batch.of_checks.extend(self.checks.get(&key).map(|id| (*id, result)))
+                }
+                ProbeReport::Client(run) => batch.of_client_probes.push((key, run)),
             }
         }
         batch
@@ -50,6 +52,5 @@ impl ProbeResults {
 #[derive(Default)]
 pub(super) struct ResultBatch {
     pub(super) of_checks: Vec<(ScriptId, RunResult)>,
-    /// The results of client probes, and of checks that a reload has removed.
-    pub(super) others: Vec<ProbeResult>,
+    pub(super) of_client_probes: Vec<(ProbeKey, ClientRun)>,
 }

@@ -21,7 +21,7 @@ use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::script::release_units;
 use vrrpd_sys::{os, process_settings};
 
-use super::client_probes::ClientProbes;
+use super::client_probes::{CheckedRun, ClientProbes};
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
 use super::probe_results::{ProbeResults, ResultBatch};
@@ -144,6 +144,7 @@ enum Wake {
     Tapped,
     Sessions(Vec<bfd::SessionUpdate>),
     Probed(ResultBatch),
+    ClientRuns(Vec<CheckedRun>),
     /// A message from the supervisor; `None` if it has exited.
     Message(Option<ToVrrp>),
     /// A new configuration; `None` if its tracked files could not be read in time.
@@ -311,6 +312,7 @@ impl Worker {
                 event = self.watches.next() => Ok(Wake::Event(event)),
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
                 results = self.probes.next() => Ok(Wake::Probed(results)),
+                runs = self.client_probes.next_runs() => Ok(Wake::ClientRuns(runs)),
                 () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
             }
@@ -342,6 +344,9 @@ impl Worker {
             Wake::Event(event) | Wake::Executor(Outcome::Event(event)) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
             Wake::Tapped => self.handle_tapped(),
+            Wake::ClientRuns(runs) => {
+                self.client_probes.record_runs(kernel::now(), self.driver.engine(), runs)
+            }
             Wake::Probed(results) => self.handle_probe_results(results),
             Wake::Sessions(sessions) => {
                 for session in sessions {
@@ -424,20 +429,22 @@ impl Worker {
         }
     }
 
-    fn handle_probe_results(&mut self, ResultBatch { of_checks, others }: ResultBatch) {
+    fn handle_probe_results(&mut self, ResultBatch { of_checks, of_client_probes }: ResultBatch) {
         if !of_checks.is_empty() {
             self.handle(Event::Probed(of_checks));
         }
-        for (key, result) in others {
-            self.client_probes.record_result(kernel::now(), self.driver.engine(), key, &result);
-        }
+        self.client_probes.add_runs(of_client_probes);
     }
 
     fn request_client_probes(&mut self) {
-        if self.client_probes.deadline().is_none() {
+        if self.client_probes.is_empty() {
             return;
         }
         let now = kernel::now();
+        // Until its VIPs are removed, an old master would answer its own probe.
+        if self.executor.is_backlog_empty() {
+            self.client_probes.schedule_new_masters(now);
+        }
         let due = self.client_probes.take_due(now, self.driver.engine());
         if !due.is_empty() {
             self.probes.request_runs(now, due);

@@ -72,7 +72,9 @@ impl<W: Observer> Lan<W> {
                 let ended = Input::CheckEnded(self.hosts[host].worker, *id, script.clone(), passed);
                 self.queue.push(self.now + SCRIPT_DURATION, host, Scheduled::Input(ended));
             }
-            Action::Script(_, _, ScriptAction::Kill(_)) | Action::SaveCheck(..) => {}
+            Action::Script(_, _, ScriptAction::Kill(_))
+            | Action::SaveCheck(..)
+            | Action::MasterChanged(_) => {}
             Action::Service(command) => self.perform_service(host, command),
             Action::Fence(command) => self.perform_fence(host, command),
             Action::QueryEtcd(query) => self.send_etcd_request(host, query),

@@ -8,10 +8,12 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use vrrpd_model::config::ProbeEndpoint;
 use vrrpd_proto::balancer::Target;
+use vrrpd_proto::track::FlowProtocol;
 
 use super::addresses::on_endpoint;
 use super::closing::Closing;
 use super::failure::Cause;
+use super::trace::Trace;
 use crate::checker::deadline::Deadline;
 use crate::checker::error::{ProbeError, describe};
 use crate::checker::socket::{begin, handshake, peer};
@@ -26,11 +28,13 @@ pub(super) async fn open(
     endpoint: &ProbeEndpoint,
     closing: Closing,
     deadline: Deadline,
+    trace: &Trace,
 ) -> Result<TcpStream, Cause> {
     let attempt = |target| async move {
-        Ok(deadline.limit(connect(&target)).await.ok_or(Cause::timeout("answer", deadline))??)
+        Ok(deadline.limit(connect(&target, trace)).await.ok_or(Cause::timeout("answer", deadline))??)
     };
     let stream = on_endpoint(endpoint, deadline, attempt).await?;
+    trace.record_connection();
     if closing == Closing::Normal {
         let linger = SockRef::from(&stream).set_linger(None);
         linger.map_err(|error| ProbeError::host("cannot clear SO_LINGER", &error))?;
@@ -38,8 +42,13 @@ pub(super) async fn open(
     Ok(stream)
 }
 
-async fn connect(target: &Target) -> Result<TcpStream, ProbeError> {
+async fn connect(target: &Target, trace: &Trace) -> Result<TcpStream, ProbeError> {
     let socket = begin(target)?;
+    trace.record_flow(
+        FlowProtocol::Tcp,
+        socket.local_addr().ok().and_then(|local| local.as_socket()),
+        target,
+    );
     // A socket that connects to itself must always be reset, or it would keep the server from binding its port.
     let linger = socket.set_linger(Some(Duration::ZERO));
     linger.map_err(|error| ProbeError::host("cannot set SO_LINGER", &error))?;

@@ -1,14 +1,17 @@
 //! `probe ping`: succeeds if any address answers an ICMP echo request.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use socket2::{SockFilter, SockRef, Type};
 use tokio::net::UdpSocket;
 use vrrpd_model::config::PingProbe;
 use vrrpd_proto::balancer::Target;
+use vrrpd_proto::track::FlowProtocol;
 
 use super::addresses::{first_success, targets};
 use super::failure::Cause;
+use super::trace::Trace;
 use crate::checker::datagram::{receive, socket};
 use crate::checker::deadline::Deadline;
 use crate::checker::error::{ProbeError, describe, unreachable};
@@ -18,18 +21,19 @@ use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_X, LOAD_X_IPV4_HEADER_LENGTH, PASS
 /// Offset of the identifier in the ICMP header. The sequence number follows it.
 const IDENTIFIER: u8 = 4;
 
-pub(super) async fn ping(probe: &PingProbe, deadline: Deadline) -> Result<(), Cause> {
+pub(super) async fn ping(probe: &PingProbe, deadline: Deadline, trace: &Trace) -> Result<(), Cause> {
     let mut all: Vec<Target> = probe.hosts.iter().flat_map(|host| targets(host, 0, deadline)).collect();
     for target in all.iter_mut().filter(|target| target.interface.is_none()) {
         target.interface.clone_from(&probe.interface);
     }
-    first_success(all, Duration::ZERO, |target| echo(target, deadline)).await
+    first_success(all, Duration::ZERO, |target| echo(target, deadline, trace)).await
 }
 
-async fn echo(target: Target, deadline: Deadline) -> Result<(), Cause> {
+async fn echo(target: Target, deadline: Deadline, trace: &Trace) -> Result<(), Cause> {
     let (_, types) = Types::of(target.address);
     let request = types.request();
     let socket = open(&target, &request)?;
+    trace.record_flow(FlowProtocol::Echo, source(&socket, &request), &target);
     let mut icmp_error = None;
     let attempt = async {
         socket.send(&request).await.map_err(|error| unreachable(&error))?;
@@ -57,6 +61,16 @@ fn open(target: &Target, request: &[u8]) -> Result<UdpSocket, ProbeError> {
         attached.map_err(|error| ProbeError::host("cannot attach a socket filter", &error))?;
         Ok(raw)
     })
+}
+
+/// Returns the source address of `request`, with its identifier as the port.
+fn source(socket: &UdpSocket, request: &[u8]) -> Option<SocketAddr> {
+    let mut source = socket.local_addr().ok()?;
+    // A datagram socket replaces the identifier with its port.
+    if SockRef::from(socket).r#type().ok()? == Type::RAW {
+        source.set_port(u16::from_be_bytes(*request.get(IDENTIFIER.into()..)?.first_chunk()?));
+    }
+    Some(source)
 }
 
 /// Builds a socket filter that passes the ICMP messages with the identifier and sequence number of `request`.

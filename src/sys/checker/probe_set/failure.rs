@@ -7,6 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::config::{HttpProbe, Probe};
 use vrrpd_model::text::Redacted;
+use vrrpd_proto::track::FailureKind;
 
 use crate::checker::deadline::Deadline;
 use crate::checker::error::ProbeError;
@@ -18,6 +19,7 @@ use crate::checker::tls::TlsError;
 #[error("{text}")]
 pub struct ProbeFailure {
     text: Redacted,
+    kind: FailureKind,
     is_shortage: bool,
 }
 
@@ -27,14 +29,23 @@ impl ProbeFailure {
     /// Maximum length of the probe's name within the text, so that a long URL leaves room for the cause.
     const MAX_NAME: usize = 150;
 
-    pub(super) fn new(probe: &Probe, cause: &Cause) -> Self {
+    /// `is_connected` is set if the server has accepted the TCP connection.
+    pub(super) fn new(probe: &Probe, cause: &Cause, is_connected: bool) -> Self {
         let name = probe.name().visible_within(Self::MAX_NAME);
         let hint = hint(probe, cause);
         let text = name.map(|name| match cause {
             Cause::Status(_) | Cause::TextMissing { .. } => format!("{name} {cause}{hint}"),
             _ => format!("{name} failed: {cause}{hint}"),
         });
-        Self { text: text.visible_within(Self::MAX_LEN - "...".len()), is_shortage: cause.is_shortage() }
+        Self {
+            text: text.visible_within(Self::MAX_LEN - "...".len()),
+            kind: cause.kind(probe, is_connected),
+            is_shortage: cause.is_shortage(),
+        }
+    }
+
+    pub fn kind(&self) -> FailureKind {
+        self.kind
     }
 
     /// Returns the text, whose full form has the query of the probe's URL.
@@ -80,6 +91,21 @@ pub(in crate::checker) enum Cause {
 impl Cause {
     pub(super) fn timeout(missing: &'static str, deadline: Deadline) -> Self {
         Self::Timeout { missing, after: deadline.timeout() }
+    }
+
+    fn kind(&self, probe: &Probe, is_connected: bool) -> FailureKind {
+        match self {
+            Self::Error(ProbeError::Host(_) | ProbeError::Shortage(_) | ProbeError::NoSource(_)) => {
+                FailureKind::Local
+            }
+            Self::Status(_) | Self::TextMissing { .. } | Self::Error(ProbeError::DnsResponse(_)) => {
+                FailureKind::Response
+            }
+            Self::Timeout { .. } if is_connected => FailureKind::Slow,
+            Self::Error(_) if is_connected => FailureKind::Response,
+            Self::Error(_) if !matches!(probe, Probe::Ping(_)) => FailureKind::Refused,
+            Self::Timeout { .. } | Self::Error(_) | Self::PerAddress(_) => FailureKind::Silent,
+        }
     }
 
     fn is_shortage(&self) -> bool {
@@ -168,7 +194,7 @@ mod tests {
             (dns(DnsType::Soa), Cause::Error(ProbeError::server("connection refused")), None),
             (dns(DnsType::A), refusal(), None),
         ] {
-            assert_eq!(ProbeFailure::new(&probe, &cause).to_string().split('`').nth(1), option);
+            assert_eq!(ProbeFailure::new(&probe, &cause, true).to_string().split('`').nth(1), option);
         }
     }
 }

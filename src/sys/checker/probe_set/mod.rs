@@ -12,18 +12,21 @@ mod request;
 pub(super) mod response;
 #[cfg(test)]
 mod test_support;
+mod trace;
 
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use vrrpd_model::config::{DnsProbe, Probe};
+use vrrpd_proto::track::{Flow, FlowProtocol};
 
 use self::addresses::on_endpoint;
 pub use self::closing::{Closing, PortBudget};
 pub use self::contexts::ProbeTls;
 use self::failure::Cause;
 pub use self::failure::ProbeFailure;
+use self::trace::Trace;
 use super::deadline::Deadline;
 use super::dns;
 use super::tls_cache::TlsCache;
@@ -40,12 +43,17 @@ struct Entry {
     probe: Probe,
     /// The TLS context of an `https` probe.
     tls: Option<TlsCache>,
+    trace: Trace,
 }
 
 impl ProbeSet {
     /// Prepares the probes of one check, without any I/O.
     pub fn new(probes: &[Probe], closing: Closing, tls: &mut ProbeTls) -> Self {
-        let entry = |probe: &Probe| Entry { probe: probe.clone(), tls: tls.cache_for(probe) };
+        let entry = |probe: &Probe| Entry {
+            probe: probe.clone(),
+            tls: tls.cache_for(probe),
+            trace: Trace::default(),
+        };
         Self { entries: probes.iter().map(entry).collect(), closing }
     }
 
@@ -65,23 +73,32 @@ impl ProbeSet {
         }
         Ok(())
     }
+
+    /// Returns the packets that the latest run has sent, up to [`Flow::MAX_PER_RUN`].
+    pub fn flows(&self) -> Vec<Flow> {
+        self.entries.iter().flat_map(|entry| entry.trace.flows()).take(Flow::MAX_PER_RUN).collect()
+    }
 }
 
 impl Entry {
     async fn run(&self, closing: Closing, deadline: Deadline) -> Result<(), ProbeFailure> {
+        let trace = &self.trace;
+        trace.clear();
         let result = match &self.probe {
-            Probe::Tcp(endpoint) => connection::open(endpoint, closing, deadline).await.map(drop),
-            Probe::Http(http) => request::fetch(http, self.tls.as_ref(), closing, deadline).await,
-            Probe::Dns(dns) => query(dns, deadline).await,
-            Probe::Ping(ping) => echo::ping(ping, deadline).await,
+            Probe::Tcp(endpoint) => connection::open(endpoint, closing, deadline, trace).await.map(drop),
+            Probe::Http(http) => request::fetch(http, self.tls.as_ref(), closing, deadline, trace).await,
+            Probe::Dns(dns) => query(dns, deadline, trace).await,
+            Probe::Ping(ping) => echo::ping(ping, deadline, trace).await,
         };
-        result.map_err(|cause| ProbeFailure::new(&self.probe, &cause))
+        result.map_err(|cause| ProbeFailure::new(&self.probe, &cause, trace.is_connected()))
     }
 }
 
-async fn query(probe: &DnsProbe, deadline: Deadline) -> Result<(), Cause> {
+async fn query(probe: &DnsProbe, deadline: Deadline, trace: &Trace) -> Result<(), Cause> {
     let attempt = |target| async move {
-        let result = deadline.limit(dns::resolve(&target, probe.kind, probe.name.as_deref())).await;
+        let socket = dns::open(&target)?;
+        trace.record_flow(FlowProtocol::Udp, socket.local_addr().ok(), &target);
+        let result = deadline.limit(dns::resolve(&socket, probe.kind, probe.name.as_deref())).await;
         Ok(result.ok_or(Cause::timeout("answer", deadline))??)
     };
     on_endpoint(&probe.endpoint, deadline, attempt).await

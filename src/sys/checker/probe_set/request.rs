@@ -10,6 +10,7 @@ use super::closing::Closing;
 use super::connection;
 use super::failure::Cause;
 use super::response::Response;
+use super::trace::Trace;
 use crate::checker::deadline::Deadline;
 use crate::checker::dialogue::{Dialogue, run_dialogue_on};
 use crate::checker::tls::{TlsContext, TlsSession, Verification};
@@ -22,14 +23,15 @@ pub(super) async fn fetch(
     tls: Option<&TlsCache>,
     closing: Closing,
     deadline: Deadline,
+    trace: &Trace,
 ) -> Result<(), Cause> {
-    let Some(tls) = tls else { return attempt(probe, None, closing, deadline).await };
+    let Some(tls) = tls else { return attempt(probe, None, closing, deadline, trace).await };
     let context = tls.context(deadline).await?;
-    let result = attempt(probe, Some(&context), closing, deadline).await;
+    let result = attempt(probe, Some(&context), closing, deadline, trace).await;
     if matches!(result, Err(Cause::Error(_)))
         && let Some(renewed) = tls.renewed(&context, deadline).await
     {
-        return attempt(probe, Some(&renewed), closing, deadline).await;
+        return attempt(probe, Some(&renewed), closing, deadline, trace).await;
     }
     result
 }
@@ -39,8 +41,9 @@ async fn attempt(
     context: Option<&TlsContext>,
     closing: Closing,
     deadline: Deadline,
+    trace: &Trace,
 ) -> Result<(), Cause> {
-    let mut stream = connection::open(&probe.endpoint, closing, deadline).await?;
+    let mut stream = connection::open(&probe.endpoint, closing, deadline, trace).await?;
     let text = bytes_of(probe.contains.as_deref().unwrap_or_default());
     let mut response = Response::new(request(probe), &probe.status, &text);
     if let Some(context) = context {

@@ -111,9 +111,10 @@ async fn all_probes_must_succeed_and_the_first_failed_one_is_reported() {
 fn failure_text_is_escaped_and_bounded() {
     let endpoint = ProbeEndpoint { host: ProbeHost::Localhost, port: 80 };
     let probe = Probe::Http(HttpProbe { path: "/x".repeat(1000), ..http(endpoint) });
-    let text = ProbeFailure::new(&probe, &Cause::Status(503)).to_string();
+    let text = ProbeFailure::new(&probe, &Cause::Status(503), true).to_string();
     assert!(text.starts_with("http://localhost/x/x") && text.ends_with("... returned 503"), "{text}");
-    let text = ProbeFailure::new(&probe, &ProbeError::server("\u{202e}\n".repeat(1000)).into()).to_string();
+    let text =
+        ProbeFailure::new(&probe, &ProbeError::server("\u{202e}\n".repeat(1000)).into(), true).to_string();
     assert!(text.contains(r"failed: \u{202e}\x0a") && text.len() <= ProbeFailure::MAX_LEN, "{text}");
 }
 
@@ -125,6 +126,6 @@ fn only_a_lack_of_local_resources_is_a_shortage() {
         let error = ProbeError::host("cannot open a socket", &std::io::Error::from_raw_os_error(number));
         let refused = ProbeError::server("connection refused");
         let cause = Cause::of_all(vec![(ipv4, refused.into()), (ipv6, error.into())]);
-        assert_eq!(ProbeFailure::new(&probe, &cause).is_shortage(), want);
+        assert_eq!(ProbeFailure::new(&probe, &cause, false).is_shortage(), want);
     }
 }

@@ -1,32 +1,19 @@
 //! Reads the TCP connections that NAT translates, such as those of a container's published port. They have no socket.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use rustc_hash::FxHashSet;
 use vrrpd_host::netlink::RequestSocket;
 
 use super::connection::Connection;
+use crate::kernel::conntrack::{CTA_TUPLE_ORIG, CTA_TUPLE_REPLY, GET_ENTRY, destination, is_in_use, source};
 use crate::kernel::netlink::{NetfilterMessage, attribute};
-use crate::kernel::sysctl;
 
-/// `IPCTNL_MSG_CT_GET` of the subsystem `NFNL_SUBSYS_CTNETLINK`.
-const GET_ENTRY: u16 = 1 << 8 | 1;
-
-const CTA_TUPLE_ORIG: u16 = 1;
-const CTA_TUPLE_REPLY: u16 = 2;
 const CTA_PROTOINFO: u16 = 4;
 const CTA_PROTOINFO_TCP: u16 = 1;
 const CTA_PROTOINFO_TCP_STATE: u16 = 1;
-const CTA_TUPLE_IP: u16 = 1;
-const CTA_TUPLE_PROTO: u16 = 2;
-const CTA_IP_V4_SRC: u16 = 1;
-const CTA_IP_V4_DST: u16 = 2;
-const CTA_IP_V6_SRC: u16 = 3;
-const CTA_IP_V6_DST: u16 = 4;
-const CTA_PROTO_SRC_PORT: u16 = 2;
-const CTA_PROTO_DST_PORT: u16 = 3;
 
 /// `TCP_CONNTRACK_SYN_RECV` to `TCP_CONNTRACK_LAST_ACK`.
 const OPEN_STATES: RangeInclusive<u8> = 2..=6;
@@ -50,8 +37,7 @@ pub(super) enum Translation {
 /// reliably whether such a connection still exists.
 pub(super) fn list(vips: &FxHashSet<IpAddr>) -> io::Result<Vec<Translated>> {
     let mut found = Vec::new();
-    // A request would load the conntrack modules on a host that does not use them.
-    if !sysctl::read("net/netfilter/nf_conntrack_count").is_ok_and(|count| count != "0") {
+    if !is_in_use() {
         return Ok(found);
     }
 
@@ -80,17 +66,5 @@ fn parse(entry: &[u8]) -> Option<[Connection; 2]> {
 }
 
 fn parse_tuple(tuple: &[u8]) -> Option<Connection> {
-    let addresses = attribute(tuple, CTA_TUPLE_IP)?;
-    let ports = attribute(tuple, CTA_TUPLE_PROTO)?;
-    let endpoint = |ipv4, ipv6, port| {
-        let address = match attribute(addresses, ipv4) {
-            Some(bytes) => IpAddr::from(*bytes.first_chunk::<4>()?),
-            None => IpAddr::from(*attribute(addresses, ipv6)?.first_chunk::<16>()?),
-        };
-        Some(SocketAddr::new(address, u16::from_be_bytes(*attribute(ports, port)?.first_chunk()?)))
-    };
-    Some(Connection {
-        remote: endpoint(CTA_IP_V4_SRC, CTA_IP_V6_SRC, CTA_PROTO_SRC_PORT)?,
-        local: endpoint(CTA_IP_V4_DST, CTA_IP_V6_DST, CTA_PROTO_DST_PORT)?,
-    })
+    Some(Connection { remote: source(tuple)?, local: destination(tuple)? })
 }

@@ -8,7 +8,6 @@ mod kept;
 mod local_routes;
 mod lookups;
 mod loopback;
-mod neighbor;
 mod rules;
 mod ruleset;
 mod signals;

@@ -17,11 +17,14 @@ use vrrpd_proto::engine::InstanceId;
 use super::connection::Connection;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
-use super::{conntrack, neighbor, sockets};
-use crate::kernel::{SelectedRoute, is_forwarding_off, now, route_to};
+use super::{conntrack, sockets};
+use crate::kernel::{SelectedRoute, is_forwarding_off, neighbor_cache, now, route_to};
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the predecessor may take to answer ARP or neighbor discovery. The VIPs are not added meanwhile.
+const NEIGHBOR_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A change of one instance's rules. The variants are those of [`vrrpd_proto::drain::DrainAction`].
 #[derive(Debug, PartialEq)]
@@ -258,12 +261,14 @@ struct BatchLookups {
 }
 
 impl BatchLookups {
+    /// Forwarding by MAC address covers VIPs of both families. The reply also shows that the predecessor is alive and on
+    /// this link: without it nothing is forwarded, and its clients get a reset at once.
     fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
         let address = match to {
             NextHop::Installed(mac) => return Some(mac),
             NextHop::Address(address) => address,
         };
-        let resolve = || match neighbor::resolve(target.interface(), address) {
+        let resolve = || match neighbor_cache::resolve(target.interface(), address, NEIGHBOR_TIMEOUT) {
             Ok(mac) => Some(mac),
             Err(error) => {
                 warn!("cannot forward TCP connections to {address} on {}: {error}", target.interface_name());

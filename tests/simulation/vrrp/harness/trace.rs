@@ -72,6 +72,7 @@ impl ActionKind {
             Action::Drain(..) | Action::CountConnections(_) => {
                 panic!("no node has `drain_connections`: {action:?}")
             }
+            Action::MasterChanged(_) => panic!("no node has a `client_probe`: {action:?}"),
             Action::Vrrp(_, order) => match order {
                 vrrp::Action::Send(sent) => Self::Send(sent.advert.priority.byte()),
                 vrrp::Action::BlockPackets(list) => Self::Block(list.len()),

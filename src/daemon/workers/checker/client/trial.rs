@@ -36,7 +36,7 @@ pub(crate) async fn try_probes(checks: Vec<VrrpScript>, process: ProcessSettings
             let result = match outcome {
                 RunOutcome::Passed => Some(Ok(())),
                 RunOutcome::Failed(reason, _) => Some(Err(reason.to_string())),
-                RunOutcome::Unknown(_) => None,
+                RunOutcome::Unknown(_) | RunOutcome::Client { .. } => None,
             };
             results.extend(running.remove(&id).zip(result));
         }

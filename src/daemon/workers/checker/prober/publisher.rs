@@ -9,9 +9,9 @@ use rustc_hash::FxHashMap;
 use tokio::net::UnixDatagram;
 use tracing::debug;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::track::{ProbeKey, RunResult};
+use vrrpd_proto::track::ProbeKey;
 
-use crate::daemon::ipc::probes::{MAX_RESULTS_PER_MESSAGE, ProbeRequest, ProbeResult};
+use crate::daemon::ipc::probes::{MAX_RESULTS_PER_MESSAGE, ProbeReport, ProbeRequest, ProbeResult};
 
 /// Minimum time between two batches of results, each of which wakes the VRRP process.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
@@ -22,7 +22,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 pub(super) struct Publisher {
     socket: UnixDatagram,
     /// The latest result of each check, for a VRRP process that has restarted or fallen behind.
-    latest: FxHashMap<ProbeKey, RunResult>,
+    latest: FxHashMap<ProbeKey, ProbeReport>,
     unsent: Vec<ProbeResult>,
     /// The earliest time for the next batch.
     next_batch: Instant,
@@ -38,7 +38,7 @@ impl Publisher {
     }
 
     /// Queues a result for [`Self::send_if_due`].
-    pub(super) fn publish(&mut self, key: ProbeKey, result: RunResult) {
+    pub(super) fn publish(&mut self, key: ProbeKey, result: ProbeReport) {
         self.latest.insert(key, result.clone());
         self.unsent.push((key, result));
     }
@@ -88,15 +88,17 @@ impl Publisher {
 
 #[cfg(test)]
 mod tests {
+    use vrrpd_proto::track::RunResult;
+
     use super::*;
-    use crate::daemon::ipc::probes::{MAX_RUNS_PER_REQUEST, ResultListener};
+    use crate::daemon::ipc::probes::{ClientRunRequest, MAX_RUNS_PER_REQUEST, ResultListener};
 
     fn at(milliseconds: u64) -> Instant {
         Instant::ZERO + Duration::from_millis(milliseconds)
     }
 
-    fn passed(milliseconds: u64) -> RunResult {
-        RunResult::of_probes(at(milliseconds), None)
+    fn passed(milliseconds: u64) -> ProbeReport {
+        ProbeReport::Check(RunResult::of_probes(at(milliseconds), None))
     }
 
     fn pair() -> (Publisher, OwnedFd) {
@@ -120,12 +122,13 @@ mod tests {
     #[tokio::test]
     async fn the_largest_request_for_runs_arrives_whole() {
         let (mut publisher, socket) = pair();
-        let (requested_at, keys) = (Instant::MAX, vec![ProbeKey(u64::MAX); MAX_RUNS_PER_REQUEST]);
-        ResultListener::new(socket).unwrap().request_runs(requested_at, keys.clone());
+        let run = ClientRunRequest::new(ProbeKey(u64::MAX), 0..1000);
+        let (requested_at, runs) = (Instant::MAX, vec![run; MAX_RUNS_PER_REQUEST]);
+        ResultListener::new(socket).unwrap().request_runs(requested_at, runs.clone());
         assert_eq!(publisher.next_request().await, Some(ProbeRequest::Resend));
         assert_eq!(
             publisher.next_request().await,
-            Some(ProbeRequest::RunClientProbes { requested_at, keys })
+            Some(ProbeRequest::RunClientProbes { requested_at, runs })
         );
     }
 

@@ -11,14 +11,14 @@ use tokio::sync::watch;
 use tracing::warn;
 use vrrpd_model::config::Probe;
 use vrrpd_model::units::{Instant, LogLimit};
-use vrrpd_proto::track::{ClientProbeMonitor, ProbeKey, ProbeRun, ProbeSchedule, RunResult};
+use vrrpd_proto::track::{ClientRun, ProbeKey, ProbeRun, ProbeSchedule, RunResult};
 use vrrpd_sys::checker::{Closing, PortBudget};
 use vrrpd_sys::kernel::{self, DeadlineTimer};
 
 use super::publisher::Publisher;
 use super::runs::Runs;
 use crate::daemon::ipc::check_client::RunOutcome;
-use crate::daemon::ipc::probes::{ProbeList, ProbeRequest, key_of};
+use crate::daemon::ipc::probes::{ClientRunRequest, ProbeList, ProbeReport, ProbeRequest, key_of};
 use crate::daemon::workers::checker::client::ProcessSettings;
 
 /// Minimum time between two warnings about probes that cannot be started.
@@ -41,7 +41,7 @@ pub(super) struct Runner {
     checks: FxHashMap<ProbeKey, Check>,
     schedule: ProbeSchedule,
     /// These have no schedule here, because only the VRRP process knows when they can run.
-    client_probes: FxHashMap<ProbeKey, Check>,
+    client_probes: FxHashMap<ProbeKey, ClientCheck>,
     runs: Runs,
     /// While this many runs are in progress, checks whose last run has failed must wait. It is lowered after a shortage,
     /// so that dead servers cannot take all file descriptors from the checks that pass.
@@ -60,6 +60,11 @@ struct Check {
     closing: Closing,
     /// Whether the last run has failed.
     has_failed: bool,
+}
+
+struct ClientCheck {
+    check: Check,
+    timeout: Duration,
 }
 
 impl Check {
@@ -114,8 +119,8 @@ impl Runner {
                 },
                 request = self.publisher.next_request() => match request {
                     Some(ProbeRequest::Resend) => self.publisher.resend(),
-                    Some(ProbeRequest::RunClientProbes { requested_at, keys }) => {
-                        self.start_client_probes(requested_at, &keys);
+                    Some(ProbeRequest::RunClientProbes { requested_at, runs }) => {
+                        self.start_client_probes(requested_at, &runs);
                     }
                     None => {}
                 },
@@ -135,8 +140,9 @@ impl Runner {
         }
         self.client_probes.clear();
         for client_probe in list.client_probes() {
-            let check = Check::new(&client_probe.probes, ClientProbeMonitor::INTERVAL, &mut ports);
-            self.client_probes.insert(key_of(client_probe), check);
+            let check = Check::new(&client_probe.probes, client_probe.timing.period(), &mut ports);
+            self.client_probes
+                .insert(key_of(client_probe), ClientCheck { check, timeout: client_probe.timing.timeout() });
         }
 
         let is_configured =
@@ -148,18 +154,18 @@ impl Runner {
         self.schedule.configure(kernel::now(), keys.into_iter().zip(list.checks()));
     }
 
-    fn start_client_probes(&mut self, requested_at: Instant, keys: &[ProbeKey]) {
+    fn start_client_probes(&mut self, requested_at: Instant, requests: &[ClientRunRequest]) {
         let now = kernel::now();
         if now.since(requested_at) > MAX_REQUEST_AGE {
             return;
         }
-        for &key in keys {
+        for request in requests {
             // The checks on which an election depends must keep their file descriptors.
             if self.runs.count() < self.run_limit
-                && let Some(check) = self.client_probes.get(&key)
+                && let Some(ClientCheck { check, timeout }) = self.client_probes.get(&request.key)
             {
-                let run = ProbeRun::new(key, ClientProbeMonitor::INTERVAL, now);
-                self.runs.start(now, run, check.probes.clone(), check.closing);
+                let run = ProbeRun::new(request.key, *timeout, now);
+                self.runs.start_client_probe(now, run, &request.select(&check.probes), check.closing);
             }
         }
     }
@@ -181,7 +187,7 @@ impl Runner {
 
     fn start(&mut self, now: Instant, run: ProbeRun) {
         if let Some(check) = self.checks.get(&run.key) {
-            self.runs.start(now, run, check.probes.clone(), check.closing);
+            self.runs.start_check(now, run, &check.probes, check.closing);
         }
     }
 
@@ -190,6 +196,13 @@ impl Runner {
         let cause = match outcome {
             RunOutcome::Passed => None,
             RunOutcome::Failed(cause, _) => Some(cause),
+            RunOutcome::Client { failure, flows } => {
+                if self.client_probes.contains_key(&run.key) {
+                    let ended = ClientRun { began: run.started(), failure, flows };
+                    self.publisher.publish(run.key, ProbeReport::Client(ended));
+                }
+                return;
+            }
             RunOutcome::Unknown(shortage) => {
                 if let Some(suppressed) = self.shortage_log.admit(now, &()) {
                     warn!("Cannot run a probe, retrying: {shortage}{suppressed}");
@@ -198,12 +211,11 @@ impl Runner {
                 return self.schedule.postpone(now, run);
             }
         };
-        if let Some(check) = self.checks.get_mut(&run.key) {
-            if !self.schedule.finish(now, run, cause.is_none()) {
-                return;
-            }
+        if let Some(check) = self.checks.get_mut(&run.key)
+            && self.schedule.finish(now, run, cause.is_none())
+        {
             check.has_failed = cause.is_some();
+            self.publisher.publish(run.key, ProbeReport::Check(RunResult::of_probes(now, cause)));
         }
-        self.publisher.publish(run.key, RunResult::of_probes(now, cause));
     }
 }

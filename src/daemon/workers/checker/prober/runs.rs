@@ -50,9 +50,29 @@ impl Runs {
         }
     }
 
-    pub(super) fn start(&mut self, now: Instant, run: ProbeRun, probes: Arc<[Probe]>, closing: Closing) {
-        let uses_client = self.client.is_configured() && CheckNeeds::of_probes(probes.iter()).reads_replies();
-        let (id, job) = (self.last_id.advance(), Job::Script(probes, run.timeout, closing));
+    pub(super) fn start_check(
+        &mut self,
+        now: Instant,
+        run: ProbeRun,
+        probes: &Arc<[Probe]>,
+        closing: Closing,
+    ) {
+        self.start(now, run, probes, Job::Script(probes.clone(), run.timeout, closing));
+    }
+
+    pub(super) fn start_client_probe(
+        &mut self,
+        now: Instant,
+        run: ProbeRun,
+        probes: &[Probe],
+        closing: Closing,
+    ) {
+        self.start(now, run, probes, Job::Client(probes.into(), run.timeout, closing));
+    }
+
+    fn start(&mut self, now: Instant, run: ProbeRun, probes: &[Probe], job: Job) {
+        let uses_client = self.client.is_configured() && CheckNeeds::of_probes(probes).reads_replies();
+        let id = self.last_id.advance();
         self.runs.insert(id, run);
         if uses_client {
             self.client.start(id, job);

@@ -1,7 +1,4 @@
-//! Resolves the predecessor's MAC address through the kernel's neighbor table.
-//!
-//! Forwarding by MAC address covers VIPs of both families. The reply also shows that the predecessor is alive and on this
-//! link: without it nothing is forwarded, and its clients get a reset at once.
+//! Reads and refreshes single entries of the kernel's neighbor cache.
 
 use std::io;
 use std::net::IpAddr;
@@ -19,15 +16,13 @@ use vrrpd_model::units::{IfIndex, MacAddr};
 use crate::kernel::netlink::Requests;
 use crate::kernel::now;
 
-/// How long the predecessor may take to reply. The VIPs are not added meanwhile.
-const TIMEOUT: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 
-/// Returns the MAC address of `address` on `interface`. It blocks for at most [`TIMEOUT`].
-pub(super) fn resolve(interface: IfIndex, address: IpAddr) -> io::Result<MacAddr> {
+/// Returns the MAC address of `address` on `interface`. It blocks for at most `timeout`.
+pub(super) fn resolve(interface: IfIndex, address: IpAddr, timeout: Duration) -> io::Result<MacAddr> {
     let mut requests = Requests::new()?;
     let entry = message(interface, address);
-    let deadline = now() + TIMEOUT;
+    let deadline = now() + timeout;
     loop {
         let is_late = now() >= deadline;
         match look_up(&mut requests, &entry)? {
@@ -39,7 +34,9 @@ pub(super) fn resolve(interface: IfIndex, address: IpAddr) -> io::Result<MacAddr
                 ));
             }
             Resolution::Pending => {}
-            Resolution::Unconfirmed => {
+            Resolution::Unconfirmed | Resolution::Failed => {
+                // The kernel would use a stale entry for seconds before it verifies it. There may be none to delete.
+                drop(requests.perform_one(DelNeighbour(entry.clone()), 0));
                 solicit(&mut requests, &entry)?;
                 // The reply has often arrived already.
                 if let Resolution::Confirmed(mac) = look_up(&mut requests, &entry)? {
@@ -51,20 +48,44 @@ pub(super) fn resolve(interface: IfIndex, address: IpAddr) -> io::Result<MacAddr
     }
 }
 
+/// Makes the next packet to `address` resolve it again. A static entry stays.
+pub fn forget(interface: IfIndex, address: IpAddr) {
+    let entry = message(interface, address);
+    if let Ok(mut requests) = Requests::new()
+        && let Ok(NewNeighbour(found)) = requests.get(GetNeighbour(entry.clone()))
+        && !matches!(found.header.state, NeighbourState::Permanent | NeighbourState::Noarp)
+        && !found.header.flags.contains(NeighbourFlags::ExtLearned)
+    {
+        // The entry may have expired meanwhile.
+        drop(requests.perform_one(DelNeighbour(entry), 0));
+    }
+}
+
+/// Returns whether the last request for `address` is unanswered, and repeats it in that case.
+pub fn retry_if_unanswered(interface: IfIndex, address: IpAddr) -> bool {
+    let entry = message(interface, address);
+    let Ok(mut requests) = Requests::new() else { return false };
+    match look_up(&mut requests, &entry) {
+        Ok(Resolution::Pending) => true,
+        Ok(Resolution::Failed) => solicit(&mut requests, &entry).is_ok(),
+        Ok(Resolution::Confirmed(_) | Resolution::Unconfirmed) | Err(_) => false,
+    }
+}
+
 /// The state of a neighbor entry.
 enum Resolution {
     /// The entry is static, or has been confirmed recently.
     Confirmed(MacAddr),
     /// A request is under way.
     Pending,
-    /// There is no entry, or a stale one. A predecessor with a VMAC makes even a new entry stale, when it probes for the
+    /// The last request has timed out.
+    Failed,
+    /// There is no entry, or a stale one. A node with a VMAC makes even a new entry stale, when it probes for the
     /// VIPs from its virtual MAC address.
     Unconfirmed,
 }
 
 fn solicit(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<()> {
-    // The kernel would use a stale entry for seconds before it verifies it. There may be none to delete.
-    drop(requests.perform_one(DelNeighbour(entry.clone()), 0));
     let mut request = entry.clone();
     request.header.flags = NeighbourFlags::Use;
     requests.perform_one(NewNeighbour(request), NLM_F_CREATE | NLM_F_REPLACE).map_err(io::Error::other)
@@ -98,6 +119,7 @@ fn look_up(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<Reso
             Resolution::Confirmed(mac)
         }
         (NeighbourState::Incomplete, _) => Resolution::Pending,
+        (NeighbourState::Failed, _) => Resolution::Failed,
         _ => Resolution::Unconfirmed,
     })
 }

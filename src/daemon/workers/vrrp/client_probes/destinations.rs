@@ -1,0 +1,145 @@
+//! Decides which lines of a client probe would reach the master as a client's request does.
+
+use std::net::IpAddr;
+
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{ClientProbe, ProbeEndpoint, ProbeHost, VrrpInstance};
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::engine::Engine;
+use vrrpd_proto::track::{Interfaces, PauseReason};
+use vrrpd_proto::vrrp::Instance;
+use vrrpd_sys::kernel::{SelectedRoute, neighbor_cache, route_to};
+
+/// The destinations of one instance's client probe.
+pub(super) struct Destinations {
+    /// The hosts of each line.
+    lines: Vec<Vec<ProbeHost>>,
+    /// The destination that a virtual server of this node has.
+    balanced: Option<ProbeEndpoint>,
+    /// The addresses that this node has held, or that have answered. A master that lacks one of them causes an outage,
+    /// whereas any other VIP may be new.
+    in_service: FxHashSet<IpAddr>,
+}
+
+/// One address of a line, and the interface through which it is reached.
+pub(super) struct Route {
+    line: usize,
+    address: IpAddr,
+    interface: IfIndex,
+}
+
+impl Route {
+    pub(super) fn is_ipv6(&self) -> bool {
+        self.address.is_ipv6()
+    }
+
+    pub(super) fn is_among(&self, lines: &[SkippedLine]) -> bool {
+        lines.iter().any(|line| line.position == self.line)
+    }
+
+    /// Makes the next run begin with an ARP request or a neighbor solicitation.
+    pub(super) fn forget_neighbor(&self) {
+        neighbor_cache::forget(self.interface, self.address);
+    }
+}
+
+/// A line whose VIP the master does not have yet.
+#[derive(Clone, Copy)]
+pub(super) struct SkippedLine {
+    pub(super) position: usize,
+    pub(super) vip: IpAddr,
+}
+
+impl Destinations {
+    pub(super) fn new(client_probe: &ClientProbe, engine: &Engine, previous: Option<Self>) -> Self {
+        Self {
+            lines: client_probe.probes.iter().map(|probe| probe.hosts().to_vec()).collect(),
+            balanced: client_probe.balanced_destination(engine.model(), engine.balanced_traffic()).cloned(),
+            in_service: previous.map(|previous| previous.in_service).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn line_count(&self) -> usize {
+        self.lines.len()
+    }
+
+    /// Records that the destinations of all lines but the `skipped` ones are in service.
+    pub(super) fn record_service(&mut self, skipped: &[SkippedLine]) {
+        for (position, hosts) in self.lines.iter().enumerate() {
+            if skipped.iter().all(|line| line.position != position) {
+                self.in_service.extend(hosts.iter().flat_map(ProbeHost::addresses));
+            }
+        }
+    }
+
+    /// Returns the route of each destination, or why a result would not be that of a client.
+    pub(super) fn routes(&self, settings: &VrrpInstance, engine: &Engine) -> Result<Vec<Route>, PauseReason> {
+        if let Some(endpoint) = &self.balanced {
+            return Err(PauseReason::VirtualServer(endpoint.clone()));
+        }
+        let mut routes = Vec::new();
+        for (line, hosts) in self.lines.iter().enumerate() {
+            for host in hosts {
+                for &address in host.addresses() {
+                    let interface = check_route(address, host, settings, engine.view().interfaces())?;
+                    routes.push(Route { line, address, interface });
+                }
+            }
+        }
+        Ok(routes)
+    }
+
+    /// Returns the lines that probe only VIPs which the master does not have yet, as when the backups are edited first.
+    pub(super) fn lines_of_new_vips(&self, routes: &[Route], instance: &Instance) -> Vec<SkippedLine> {
+        let mut skipped = Vec::new();
+        for of_line in routes.chunk_by(|one, next| one.line == next.line) {
+            if let [first, ..] = of_line
+                && of_line.iter().all(|route| self.is_new_vip(route, instance))
+            {
+                skipped.push(SkippedLine { position: first.line, vip: first.address });
+            }
+        }
+        skipped
+    }
+
+    fn is_new_vip(&self, route: &Route, instance: &Instance) -> bool {
+        if self.in_service.contains(&route.address) {
+            return false;
+        }
+        let settings = instance.settings();
+        match settings.all_addresses().position(|vip| vip.prefix.address() == route.address) {
+            Some(position) if position < settings.addresses.len() => instance.is_unlisted(route.address),
+            // Adverts do not list `virtual_ipaddress_excluded`.
+            Some(_) => neighbor_cache::retry_if_unanswered(route.interface, route.address),
+            None => false,
+        }
+    }
+}
+
+/// Checks that packets to `address`, which belongs to `host`, leave this node through a link that works, and returns it.
+fn check_route(
+    address: IpAddr,
+    host: &ProbeHost,
+    settings: &VrrpInstance,
+    interfaces: &Interfaces,
+) -> Result<IfIndex, PauseReason> {
+    // Without the VIP's own link, a default route may lead to a network from which no client connects.
+    let vip = settings.all_addresses().find(|vip| vip.prefix.address() == address);
+    let vip_link = vip.and_then(|vip| interfaces.by_name(settings.device_of(vip)?));
+    if let Some(link) = vip_link.filter(|link| !link.up) {
+        return Err(PauseReason::InterfaceDown(link.name.clone()));
+    }
+
+    let zone = host.zone().and_then(|name| interfaces.by_name(name)).map(|link| link.index);
+    let output = match route_to(address, zone) {
+        Some(SelectedRoute::Local) => return Err(PauseReason::LocalAddress(address)),
+        Some(SelectedRoute::Through(index)) => interfaces.by_index(index),
+        None => None,
+    };
+    match output {
+        Some(link) if !link.up => Err(PauseReason::InterfaceDown(link.name.clone())),
+        // A probe does not enter the VIP's VRF.
+        Some(link) if vip_link.is_none_or(|own| own.vrf == link.vrf) => Ok(link.index),
+        Some(_) | None => Err(PauseReason::NoRoute(address)),
+    }
+}

@@ -1,0 +1,198 @@
+//! The client probe of one instance: what its next run does, and what its results show.
+
+use std::time::Duration;
+
+use vrrpd_model::config::ClientProbe;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::Engine;
+use vrrpd_proto::track::{ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey};
+use vrrpd_proto::vrrp::{Adverts, Instance};
+
+use super::destinations::{Destinations, SkippedLine};
+use super::nat_check::CheckedRun;
+use crate::daemon::ipc::probes::{ClientRunRequest, key_of};
+
+/// The first run against a new master is repeated this often and this soon, until one is answered. A command is waiting
+/// for that, and a lost SYN would be sent again only after 1 s.
+const EARLY_RETRIES: u8 = 2;
+const EARLY_RETRY_INTERVAL: Duration = Duration::from_millis(300);
+
+pub(super) struct Entry {
+    key: ProbeKey,
+    period: Duration,
+    /// The index of the instance in the configuration.
+    position: usize,
+    destinations: Destinations,
+    /// The lines that the last run has left out.
+    skipped: Vec<SkippedLine>,
+    phase: Phase,
+    monitor: ClientProbeMonitor,
+}
+
+/// What the next run is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    FirstOfNewMaster,
+    /// An early retry. The number counts it and the later ones.
+    Retry(u8),
+    Periodic,
+}
+
+impl Entry {
+    /// `previous` is the instance's entry before a reload.
+    pub(super) fn new(
+        now: Instant,
+        client_probe: &ClientProbe,
+        position: usize,
+        engine: &Engine,
+        previous: Option<Self>,
+    ) -> Self {
+        let (key, timing) = (key_of(client_probe), client_probe.timing);
+        let (monitor, destinations, phase) = match previous {
+            Some(mut previous) => {
+                if previous.key != key {
+                    previous.monitor.restart(now, timing);
+                }
+                (previous.monitor, Some(previous.destinations), previous.phase)
+            }
+            None => (ClientProbeMonitor::new(now, timing), None, Phase::Periodic),
+        };
+        let destinations = Destinations::new(client_probe, engine, destinations);
+        Self { key, period: timing.period(), position, destinations, skipped: Vec::new(), phase, monitor }
+    }
+
+    pub(super) fn key(&self) -> ProbeKey {
+        self.key
+    }
+
+    pub(super) fn resume(&mut self, now: Instant) {
+        self.monitor.resume(now);
+    }
+
+    /// Whether the instance was MASTER when this entry last saw it.
+    pub(super) fn holds_vip(&self) -> bool {
+        self.monitor.holds_vip()
+    }
+
+    /// Records that the instance is MASTER.
+    pub(super) fn record_own_vips(&mut self, now: Instant) {
+        self.pause(now, PauseReason::HoldsVip);
+    }
+
+    /// Discards the results, because another node has become MASTER or is about to.
+    pub(super) fn record_new_master(&mut self, now: Instant) {
+        self.pause(now, PauseReason::NoAdverts);
+        self.phase = Phase::FirstOfNewMaster;
+    }
+
+    /// Returns the run that is due, unless the probe is paused or needs no retry.
+    pub(super) fn request_run(&mut self, now: Instant, engine: &Engine) -> Option<ClientRunRequest> {
+        let phase = self.phase;
+        let is_needless_retry = matches!(phase, Phase::Retry(_)) && self.monitor.is_answered();
+        self.phase = match phase {
+            Phase::FirstOfNewMaster => Phase::Retry(EARLY_RETRIES),
+            Phase::Retry(left) if left > 1 && !is_needless_retry => Phase::Retry(left - 1),
+            Phase::Retry(_) | Phase::Periodic => Phase::Periodic,
+        };
+        if is_needless_retry {
+            return None;
+        }
+
+        match self.prepare_run(now, engine, phase) {
+            Ok(master) => {
+                self.monitor.observe(now, master);
+                Some(ClientRunRequest::new(self.key, self.skipped.iter().map(|line| line.position)))
+            }
+            Err(reason) => {
+                self.pause(now, reason);
+                None
+            }
+        }
+    }
+
+    pub(super) fn time_to_next_run(&self) -> Duration {
+        if self.phase == Phase::Periodic { self.period } else { self.period.min(EARLY_RETRY_INTERVAL) }
+    }
+
+    /// Selects the lines to run. Returns the master that they reach, or why the result would not be that of a client.
+    fn prepare_run(
+        &mut self,
+        now: Instant,
+        engine: &Engine,
+        phase: Phase,
+    ) -> Result<HeardMaster, PauseReason> {
+        let instance = self.instance(engine)?;
+        let master = heard_master(now, instance)?;
+        let routes = self.destinations.routes(instance.settings(), engine)?;
+        self.skipped = self.destinations.lines_of_new_vips(&routes, instance);
+        if self.skipped.len() == self.destinations.line_count()
+            && let Some(line) = self.skipped.first()
+        {
+            return Err(PauseReason::NewVip(line.vip));
+        }
+
+        let has_own_interface = instance.settings().own_interfaces().next().is_some();
+        for route in routes.iter().filter(|route| !route.is_among(&self.skipped)) {
+            // The cache may have an earlier master, whose successor's announcement is late or was ignored.
+            let may_be_outdated = phase == Phase::FirstOfNewMaster;
+            // This node's VMAC interface takes the master's solicitations, because it has their source MAC address.
+            // Only a solicitation from here tells the master where to send its reply.
+            let must_solicit = has_own_interface && route.is_ipv6();
+            if may_be_outdated || must_solicit {
+                route.forget_neighbor();
+            }
+        }
+        Ok(master)
+    }
+
+    pub(super) fn record_run(&mut self, now: Instant, engine: &Engine, checked: &CheckedRun) {
+        let master = match self.reachable_master(now, engine) {
+            Ok(master) => master,
+            Err(reason) => return self.pause(now, reason),
+        };
+        // The run began before the change of master, or before the probe paused.
+        if !self.monitor.is_running() {
+            return;
+        }
+
+        if let Some(destination) = checked.redirected {
+            return self.monitor.record_translated(now, master, &checked.run, destination);
+        }
+        self.monitor.record(now, master, &checked.run);
+        if checked.run.failure.is_none() {
+            self.destinations.record_service(&self.skipped);
+        }
+    }
+
+    fn reachable_master(&self, now: Instant, engine: &Engine) -> Result<HeardMaster, PauseReason> {
+        let instance = self.instance(engine)?;
+        let master = heard_master(now, instance)?;
+        self.destinations.routes(instance.settings(), engine)?;
+        Ok(master)
+    }
+
+    fn instance<'e>(&self, engine: &'e Engine) -> Result<&'e Instance, PauseReason> {
+        engine.instances().nth(self.position).ok_or(PauseReason::NoAdverts)
+    }
+
+    fn pause(&mut self, now: Instant, reason: PauseReason) {
+        self.skipped.clear();
+        if reason == PauseReason::HoldsVip {
+            self.destinations.record_service(&[]);
+        }
+        self.monitor.pause(now, reason);
+    }
+
+    pub(super) fn status(&self, now: Instant, instance: &Instance) -> ClientProbeStatus {
+        let skipped_vip = self.skipped.first().map(|line| line.vip);
+        ClientProbeStatus { skipped_vip, ..self.monitor.status(now, heard_master(now, instance)) }
+    }
+}
+
+fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseReason> {
+    match instance.adverts(now) {
+        _ if instance.is_master() => Err(PauseReason::HoldsVip),
+        Adverts::From(address, _) => Ok(HeardMaster { address, adverts_received: instance.adverts_heard() }),
+        Adverts::Absent | Adverts::Unknown => Err(PauseReason::NoAdverts),
+    }
+}

@@ -1,0 +1,152 @@
+//! Requests the runs of client probes from the checker process, and keeps their results for the status.
+//!
+//! This only reads the engine's state, so a client probe cannot affect an election.
+
+mod destinations;
+mod entry;
+mod nat_check;
+mod schedule;
+
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Action, Engine, InstanceId};
+use vrrpd_proto::track::{ClientProbeStatus, ClientRun, ProbeKey};
+use vrrpd_proto::vrrp::{Instance, State};
+use vrrpd_sys::kernel;
+
+use self::entry::Entry;
+pub(super) use self::nat_check::CheckedRun;
+use self::nat_check::NatCheck;
+use self::schedule::Schedule;
+use crate::daemon::ipc::probes::{ClientRunRequest, MAX_RUNS_PER_REQUEST};
+
+/// The time from a change of master to the first run. The new master adds its VIPs after its first advert, and with
+/// `fast_handover` the old one answers for up to 50 ms longer.
+const FIRST_RUN_DELAY: Duration = Duration::from_millis(100);
+/// The time between the first runs of instances whose masters have changed together. They may share a listen queue.
+const FIRST_RUN_SPACING: Duration = Duration::from_millis(1);
+
+/// The client probes of all instances. Without any, it has no timer.
+#[derive(Default)]
+pub(super) struct ClientProbes {
+    entries: FxHashMap<InstanceId, Entry>,
+    instances: FxHashMap<ProbeKey, InstanceId>,
+    schedule: Schedule,
+    /// The instances whose master has changed. They are not in the schedule.
+    with_new_master: Vec<InstanceId>,
+    nat_check: NatCheck,
+}
+
+impl ClientProbes {
+    /// Applies the engine's configuration. An unchanged probe keeps its state.
+    pub(super) fn configure(&mut self, now: Instant, engine: &Engine) {
+        let mut previous = std::mem::take(&mut self.entries);
+        self.instances.clear();
+        self.schedule = Schedule::default();
+        let model = engine.model();
+        let configured: FxHashMap<_, _> =
+            model.client_probes.iter().map(|one| (&one.instance, one)).collect();
+        let count = u32::try_from(configured.len()).unwrap_or(u32::MAX);
+
+        let mut scheduled = 0;
+        for (position, (id, instance)) in engine.ids().zip(engine.instances()).enumerate() {
+            let Some(client_probe) = configured.get(&model.instances[position].name) else { continue };
+            let mut entry = Entry::new(now, client_probe, position, engine, previous.remove(&id));
+            if instance.is_master() {
+                entry.record_own_vips(now);
+            }
+            self.instances.insert(entry.key(), id);
+            self.entries.insert(id, entry);
+            if !self.with_new_master.contains(&id) {
+                // The runs are spread over the interval, so that they do not overflow the listen queue of a shared server.
+                self.schedule.set(id, now + client_probe.timing.period() / count * scheduled);
+                scheduled += 1;
+            }
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Records that this process continues with the instances of an earlier one.
+    pub(super) fn resume(&mut self, now: Instant) {
+        for entry in self.entries.values_mut() {
+            entry.resume(now);
+        }
+    }
+
+    /// Notices that an instance becomes MASTER, or that another node does.
+    pub(super) fn record_action(&mut self, action: &Action) {
+        let (Action::Vrrp(id, _) | Action::MasterChanged(id)) = action else { return };
+        let Some(entry) = self.entries.get_mut(id) else { return };
+        if let Action::Vrrp(_, action) = action {
+            match action.transition() {
+                Some((State::Master, _)) => return entry.record_own_vips(kernel::now()),
+                Some(_) if entry.holds_vip() => {}
+                _ => return,
+            }
+        }
+
+        entry.record_new_master(kernel::now());
+        if self.schedule.remove(*id) {
+            self.with_new_master.push(*id);
+        }
+    }
+
+    /// Schedules the first runs against the masters that have changed. Call it when no address change is queued.
+    pub(super) fn schedule_new_masters(&mut self, now: Instant) {
+        let mut at = now + FIRST_RUN_DELAY;
+        for id in std::mem::take(&mut self.with_new_master) {
+            self.schedule.set(id, at);
+            at = at + FIRST_RUN_SPACING;
+        }
+    }
+
+    /// Returns when to call [`Self::take_due`].
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.schedule.deadline()
+    }
+
+    /// Returns the runs that the checker process must start now.
+    pub(super) fn take_due(&mut self, now: Instant, engine: &Engine) -> Vec<ClientRunRequest> {
+        let mut requests = Vec::new();
+        for _ in 0..MAX_RUNS_PER_REQUEST {
+            let Some(id) = self.schedule.take_due(now) else { break };
+            let Some(entry) = self.entries.get_mut(&id) else { continue };
+            requests.extend(entry.request_run(now, engine));
+            self.schedule.set(id, now + entry.time_to_next_run());
+        }
+        requests
+    }
+
+    /// Takes the runs that the checker process has reported. [`Self::next_runs`] returns them after their check.
+    pub(super) fn add_runs(&mut self, runs: Vec<(ProbeKey, ClientRun)>) {
+        self.nat_check.add(runs);
+    }
+
+    /// Waits for runs that must be passed to [`Self::record_runs`]. Cancel-safe.
+    pub(super) async fn next_runs(&mut self) -> Vec<CheckedRun> {
+        self.nat_check.next().await
+    }
+
+    pub(super) fn record_runs(&mut self, now: Instant, engine: &Engine, runs: Vec<CheckedRun>) {
+        for checked in runs {
+            // A reload may have removed the probe.
+            if let Some(entry) = self.instances.get(&checked.key).and_then(|id| self.entries.get_mut(id)) {
+                entry.record_run(now, engine, &checked);
+            }
+        }
+    }
+
+    pub(super) fn status(
+        &self,
+        now: Instant,
+        id: InstanceId,
+        instance: &Instance,
+    ) -> Option<ClientProbeStatus> {
+        Some(self.entries.get(&id)?.status(now, instance))
+    }
+}
