@@ -10,7 +10,7 @@ use crate::diagnosis::{Diagnosis, RootCause, VipLine};
 use crate::text::format::duration;
 use crate::text::instances::vip_summary;
 use crate::text::state_tones::StateTones;
-use crate::text::{Tone, problems};
+use crate::text::{Tone, describe_drain, problems};
 
 /// Writes the page header: the node's name and verdict, the number of instances in each state, and the verdicts on the VIPs.
 pub(super) fn verdict(
@@ -60,6 +60,12 @@ fn vip_line(out: &mut Html, line: &VipLine<'_>, instance: Option<&Instance>) {
 
     if let Some(addresses) = instance.and_then(vip_summary) {
         field(out, "VIP", &addresses);
+    }
+    if let Some(drain) = instance.and_then(|instance| instance.drain.as_deref()) {
+        field(out, "Drain", &format!("This node is {}", describe_drain(drain)));
+    }
+    if let Some(warning) = instance.and_then(|instance| instance.drain_warning.as_deref()) {
+        field(out, "Drain", warning);
     }
     if let Some(detail) = line.detail {
         field(out, "Cause", detail);
