@@ -172,6 +172,85 @@ tests:
         exp_samples:
           - {labels: '{alertname="VrrpFlapping", severity="warning"}', value: 1}
 
+  - name: planned moves are not flapping, and do not hide it
+    interval: 1m
+    input_series:
+      - series: vrrpd_transitions_total{job="vrrpd", instance="a", name="web", to="backup", reason="maintenance"}
+        values: 0x5 1 1 2 2 3x30
+      - series: vrrpd_transitions_total{job="vrrpd", instance="a", name="web", to="master", reason="preempted"}
+        values: 0x6 1 1 2 2 3x29
+      - series: vrrpd_transitions_total{job="vrrpd", instance="b", name="web", to="master", reason="preempted"}
+        values: 0x5 1 1 2 2 3x5 4+1x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="VrrpFlapping", severity="warning"}', value: 1}
+
+  - name: a reboot in maintenance is no alert for an hour, but one after the maintenance or as a master is
+    interval: 1m
+    input_series:
+      - series: up{job="vrrpd", instance="in"}
+        values: 1x5 0x80
+      - series: vrrpd_up{job="vrrpd", instance="in"}
+        values: 1x5 stale
+      - series: vrrpd_problem{job="vrrpd", instance="in", code="maintenance", severity="warning", object="web"}
+        values: _x5 1 stale
+      - series: up{job="vrrpd", instance="after"}
+        values: 1x5 0x80
+      - series: vrrpd_up{job="vrrpd", instance="after"}
+        values: 1x5 stale
+      - series: vrrpd_problem{job="vrrpd", instance="after", code="maintenance", severity="warning", object="web"}
+        values: 1x4 stale
+      - series: up{job="vrrpd", instance="master"}
+        values: 1x5 0x80
+      - series: vrrpd_up{job="vrrpd", instance="master"}
+        values: 1x5 stale
+      - series: vrrpd_problem{job="vrrpd", instance="master", code="maintenance", severity="warning", object="web"}
+        values: 1x5 stale
+      - series: vrrpd_instance_state{job="vrrpd", instance="master", name="db", state="master"}
+        values: 1x5 stale
+    promql_expr_test:
+      - expr: group by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{instance="after"}', value: 1}
+          - {labels: '{instance="master"}', value: 1}
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="VrrpDaemonAway", severity="warning"}', value: 3}
+
+  - name: a paused client probe is a warning only on a backup, and if no other node verifies the VIP
+    interval: 1m
+    input_series:
+      - series: vrrpd_client_probe_state{job="vrrpd", instance="a", name="web", state="paused"}
+        values: 1x40
+      - series: vrrpd_instance_state{job="vrrpd", instance="a", name="web", state="master"}
+        values: 1x40
+      - series: vrrpd_vip_verification{job="vrrpd", instance="a", name="web", result="unverified"}
+        values: 1x40
+      - series: vrrpd_client_probe_state{job="vrrpd", instance="b", name="web", state="paused"}
+        values: 1x40
+      - series: vrrpd_instance_state{job="vrrpd", instance="b", name="web", state="master"}
+        values: 0x40
+      - series: vrrpd_vip_verification{job="vrrpd", instance="b", name="web", result="unverified"}
+        values: 1x40
+      - series: vrrpd_client_probe_state{job="vrrpd", instance="b", name="db", state="paused"}
+        values: 1x40
+      - series: vrrpd_instance_state{job="vrrpd", instance="b", name="db", state="master"}
+        values: 0x40
+      - series: vrrpd_vip_verification{job="vrrpd", instance="b", name="db", result="verified"}
+        values: 1x40
+    promql_expr_test:
+      - expr: group by (alertname, instance, name) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="VrrpClientProbePaused", instance="b", name="web"}', value: 1}
+
   - name: flapping is reported as a whole number
     interval: 40s
     input_series:

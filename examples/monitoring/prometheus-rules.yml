@@ -137,8 +137,32 @@ groups:
           summary: "{{ $labels.object }} is MASTER on {{ $labels.instance }} and has no standby"
           description: "A failover is not possible. Run `vrrpd nodes` to see why no other node can take over."
 
+      # A backup's client probe that never runs would leave an outage unnoticed.
+      - alert: VrrpClientProbePaused
+        expr: |
+          vrrpd_client_probe_state{state="paused"}
+          and on (job, instance, name) vrrpd_instance_state{state="master"} == 0
+          and on (job, instance, name) vrrpd_vip_verification{result="unverified"}
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The client probe of {{ $labels.name }} is paused on {{ $labels.instance }}, so the VIP is unverified"
+          description: "Run `vrrpd status` there to see the reason."
+
+      # A node gets an hour for its reboot if, at its last scrape, it was in maintenance and MASTER of no instance.
       - alert: VrrpDaemonAway
-        expr: up{job="vrrpd"} == 0 or vrrpd_up == 0
+        expr: |
+          (up{job="vrrpd"} == 0 or vrrpd_up == 0)
+          unless on (job, instance) (
+            max by (job, instance) (
+              max_over_time((
+                timestamp(vrrpd_problem{code="maintenance"})
+                unless on (job, instance) vrrpd_instance_state{state="master"} == 1
+              )[1h:5s])
+            )
+            >= max by (job, instance) (max_over_time(timestamp(vrrpd_up)[1h:5s]))
+          )
         for: 1m
         labels:
           severity: warning
@@ -156,8 +180,17 @@ groups:
           summary: "{{ $labels.instance }} cannot poll the node {{ $labels.node }}"
           description: "Run `vrrpd nodes` to see the reason. Check that node's `metrics` line and the firewalls between the nodes."
 
+      # A planned move and its return make each node MASTER once, so each planned departure is subtracted. A sync group
+      # is reported through the member that leads its changes.
       - alert: VrrpFlapping
-        expr: round(sum by (instance, name) (increase(vrrpd_transitions_total{to="master"}[15m]))) >= 3
+        expr: |
+          round(sum by (instance, name) (
+            sum by (job, instance, name) (increase(vrrpd_transitions_total{to="master"}[15m]))
+            - on (job, name) group_left () (
+              sum by (job, name) (increase(vrrpd_transitions_total{to="backup", reason=~"switchover|maintenance|group"}[15m]))
+              or 0 * group by (job, name) (vrrpd_transitions_total)
+            )
+          )) >= 3
         for: 1m
         labels:
           severity: warning

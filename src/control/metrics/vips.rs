@@ -2,10 +2,10 @@
 
 use super::exposition::Exposition;
 use super::series::InstanceView;
-use crate::api::VipStatus;
+use crate::api::{ClientProbeState, VipStatus};
 use crate::state::InstanceDescription;
 
-/// Writes one sample of each metric for each instance. `vips` is in the order of `instances`.
+/// Writes one sample of each metric for each instance that it applies to. `vips` is in the order of `instances`.
 pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: &[VipStatus]) {
     let mut family = out.gauge("vrrpd_vip_verdict", "1 for the current verdict on the VIPs of the instance.");
     for ((described, _), vip) in instances.iter().zip(vips) {
@@ -23,6 +23,14 @@ pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: 
         out.gauge("vrrpd_vip_verification", "1 for what the client probes of the instance show.");
     for ((described, _), vip) in instances.iter().zip(vips) {
         family.sample(&[("name", &described.name), ("result", vip.verification.as_str())], 1);
+    }
+
+    let mut family = out.gauge("vrrpd_client_probe_state", "1 for the state of this node's client probe.");
+    for (described, status) in instances {
+        if let Some(probe) = &status.client_probe {
+            let state = ClientProbeState::from(&probe.state);
+            family.sample(&[("name", &described.name), ("state", state.as_str())], 1);
+        }
     }
 }
 

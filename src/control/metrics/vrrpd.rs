@@ -41,9 +41,14 @@ pub(super) fn write(
     }
     // Prometheus's `increase` misses the first event of a series that appears with the value 1.
     for (described, _) in instances {
-        for reason in Reason::TAKEOVER_CODES {
-            if !cache.has_counted_takeover(&described.name, reason) {
-                family.sample(&[("name", &described.name), ("to", "master"), ("reason", reason)], 0);
+        for (state, reasons) in [
+            (InstanceState::Master, &Reason::TAKEOVER_CODES[..]),
+            (InstanceState::Backup, &Reason::COMMANDED_CODES[..]),
+        ] {
+            for reason in
+                reasons.iter().filter(|reason| !cache.has_counted(&described.name, state.clone(), reason))
+            {
+                family.sample(&[("name", &described.name), ("to", state.as_str()), ("reason", reason)], 0);
             }
         }
     }

@@ -440,9 +440,9 @@ impl StateCache {
         self.transitions.iter().map(|((name, to, reason), count)| (&**name, to.as_str(), *reason, *count))
     }
 
-    /// Whether the instance `name` has ever become MASTER for `reason`.
-    pub(crate) fn has_counted_takeover(&self, name: &str, reason: &'static str) -> bool {
-        self.transitions.contains_key(&(name.into(), InstanceState::Master, reason))
+    /// Whether the instance `name` has ever entered `state` for `reason`.
+    pub(crate) fn has_counted(&self, name: &str, state: InstanceState, reason: &'static str) -> bool {
+        self.transitions.contains_key(&(name.into(), state, reason))
     }
 
     pub(crate) fn clock(&self) -> WallClock {

@@ -51,6 +51,9 @@ impl Reason {
     /// The codes of the reasons for which an instance that is already running becomes MASTER.
     pub const TAKEOVER_CODES: [&str; 4] = ["group", "preempted", "release", "silence"];
 
+    /// The codes of the reasons for which a command makes a master enter BACKUP. In a sync group, one member leads.
+    pub const COMMANDED_CODES: [&str; 3] = ["group", "maintenance", "switchover"];
+
     /// Returns the code used in JSON output and notify scripts.
     pub fn code(self) -> &'static str {
         match self {
