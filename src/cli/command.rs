@@ -6,19 +6,21 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::unistd::{Gid, Group};
-use vrrpd_control::client::{self, ClientError};
+use vrrpd_control::api::Report;
+use vrrpd_control::client::{self, ClientError, Reply};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 
 use super::denial::Denial;
 use super::outcome::visible_lines;
 use super::query::describe_unreachable;
+use super::stream::Stream;
 use super::{Outcome, drain_wait, progress};
 use crate::exit::Exit;
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
 pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Exit {
     let socket = read_socket.with_file_name(COMMAND_SOCKET);
-    let send = || client::send(&socket, command);
+    let send = || send_to_any_version(&socket, command);
     let reply = match command.progress().filter(|_| !json) {
         Some(message) => progress::show_while(&message, read_socket, instances_of(command), send),
         None => send(),
@@ -49,6 +51,24 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         }
         _ => status,
     }
+}
+
+/// A daemon of version 1.1.0 or older rejects `verify`, and gets the command without it.
+fn send_to_any_version(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, ClientError> {
+    let result = client::send(socket, command);
+    let (Err(ClientError::Rejected(400, _)), Some(unverified)) = (&result, command.without_verification())
+    else {
+        return result;
+    };
+    let reply = client::send(socket, &unverified)?;
+    if reply.value.done {
+        // The command has succeeded, so a failed write is not an error.
+        drop(
+            Stream::Stderr
+                .write(b"Any move is unverified, because the running daemon is too old to verify it\n"),
+        );
+    }
+    Ok(reply)
 }
 
 fn wait_for_drains(names: &[String], json: bool, read_socket: &Path) -> Exit {

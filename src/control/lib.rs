@@ -18,6 +18,7 @@ mod state;
 #[cfg(test)]
 mod test_support;
 pub mod text;
+pub mod verification;
 mod web;
 
 pub use api::{
@@ -25,9 +26,9 @@ pub use api::{
 };
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
-    COMMAND_SOCKET, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery, answer_handover_query,
-    answer_reload_query, confirmed_outcome_of, handed_over, named_peers, outcome_of, read_command, serve,
-    serve_connection, serve_privileged, serve_remote, write_outcome,
+    COMMAND_SOCKET, Conclusion, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery,
+    answer_handover_query, answer_reload_query, handed_over, named_peers, observe_vips, outcome_of,
+    read_command, serve, serve_connection, serve_privileged, serve_remote, write_outcome,
 };
 pub use snmp::Agent;
 pub use state::{

@@ -20,6 +20,9 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop here or to start there.
+    ///
+    /// With client_probe, the command then waits until the probe gets an answer from the new master. Without one, the exit
+    /// status is 1, and the move is undone if the earlier state is known to be good. --back is verified only with `nodes`.
     Switchover {
         #[command(flatten)]
         instances: Instances,
@@ -36,6 +39,9 @@ pub(in crate::cli) enum CommandArgs {
         /// Continue even if the other node's health checks seem to be failing, or a service fails to stop
         #[arg(long)]
         force: bool,
+        /// Do not wait for a client probe to verify the move. Implied by --force
+        #[arg(long)]
+        no_verify: bool,
         /// Allow the VIPs to return after this time, such as 90s, 1.5h, 1h30m or 2d
         #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
         lasts: Option<u32>,
@@ -47,11 +53,15 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// `on` hands the VIPs to another node and keeps them off this one, even if all other nodes fail. Maintenance survives
     /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
-    /// priority indicates failing health checks, or if a service fails to stop here or to start there. With drain_connections, the
-    /// command then waits until this node's TCP connections have ended.
+    /// priority indicates failing health checks, or if a service fails to stop here or to start there.
+    ///
+    /// With client_probe, `on` then waits until the probe gets an answer from the new master. Without one, the exit status is 1,
+    /// and the move is undone if the earlier state is known to be good. With drain_connections, the command finally waits until
+    /// this node's TCP connections have ended.
     ///
     /// `off` lets the instances take part in elections again. With `nodes`, it needs --force if that would cause a split
-    /// brain or drop a VIP.
+    /// brain or drop a VIP. With `nodes` and client_probe, it waits if this node is about to preempt, and verifies that move
+    /// in the same way.
     Maintenance {
         /// Whether to enter or leave maintenance
         #[arg(value_name = "MODE")]
@@ -73,6 +83,9 @@ pub(in crate::cli) enum CommandArgs {
         /// Enter maintenance even if no node takes over, its health checks seem to be failing, or a service fails
         #[arg(long)]
         force: bool,
+        /// Do not wait for a client probe to verify the move. Implied by --force
+        #[arg(long)]
+        no_verify: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -236,18 +249,39 @@ impl CommandArgs {
             Self::Service { name, action, lasts, json } => {
                 (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
             }
-            Self::Switchover { instances, to, back, release, force, lasts, json } => {
+            Self::Switchover { instances, to, back, release, force, no_verify, lasts, json } => {
                 let Instances { names, all } = instances;
                 let lasts = lasts.map(u64::from);
-                (ControlCommand::Switchover { names, all, release, force, to, back, lasts }, json)
+                let verify = !no_verify && !force;
+                (ControlCommand::Switchover { names, all, release, force, to, back, lasts, verify }, json)
             }
-            Self::Maintenance { mode, instances, reason, lasts, until_boot, release, force, json } => {
+            Self::Maintenance {
+                mode,
+                instances,
+                reason,
+                lasts,
+                until_boot,
+                release,
+                force,
+                no_verify,
+                json,
+            } => {
                 let Instances { names, all } = instances;
                 let on = mode == MaintenanceMode::On;
                 let reason = reason.unwrap_or_default();
                 let lasts = lasts.map(u64::from);
-                let command =
-                    ControlCommand::Maintenance { on, names, all, reason, lasts, until_boot, release, force };
+                let verify = !no_verify && !force;
+                let command = ControlCommand::Maintenance {
+                    on,
+                    names,
+                    all,
+                    reason,
+                    lasts,
+                    until_boot,
+                    release,
+                    force,
+                    verify,
+                };
                 (command, json)
             }
             Self::Server { virtual_server, real_server, action, weight, seconds, reason, json } => {

@@ -76,6 +76,12 @@ pub enum ControlCommand {
         /// Seconds after which this node may take the VIPs back.
         #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
         lasts: Option<u64>,
+        /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
+        /// `force` overrides it. The command line sets it unless it has `--no-verify`.
+        ///
+        /// Omitted when false, because older daemons reject unknown fields.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        verify: bool,
     },
     /// Confirm manually that nodes are powered off, so that they need no fencing.
     Fenced {
@@ -108,6 +114,12 @@ pub enum ControlCommand {
         /// checking the other nodes.
         #[serde(default)]
         force: bool,
+        /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
+        /// `force` overrides it. The command line sets it unless it has `--no-verify`.
+        ///
+        /// Omitted when false, because older daemons reject unknown fields.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        verify: bool,
     },
 }
 
@@ -192,6 +204,15 @@ impl ControlCommand {
         }
     }
 
+    /// Returns the same command without `verify`, or `None` if that is not set.
+    pub fn without_verification(&self) -> Option<Self> {
+        let mut command = self.clone();
+        let (Self::Switchover { verify, .. } | Self::Maintenance { verify, .. }) = &mut command else {
+            return None;
+        };
+        std::mem::take(verify).then_some(command)
+    }
+
     /// Returns a line that says what the command waits for, or `None` if the daemon replies at once.
     pub fn progress(&self) -> Option<String> {
         let what = match self {
@@ -208,6 +229,9 @@ impl ControlCommand {
             }
             Self::Switchover { names, .. } | Self::Maintenance { on: true, names, .. } => {
                 format!("another node to take over {}", summary(names))
+            }
+            Self::Maintenance { names, verify: true, .. } => {
+                format!("{} to rejoin the election, and for any takeover", summary(names))
             }
             Self::Service { name, action: ServiceAction::Restart, .. } => {
                 format!("service {} and the services after it to stop and start", visible(name))

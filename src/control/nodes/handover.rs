@@ -125,7 +125,7 @@ impl HandoverReview<'_> {
             return unknown_node(self.topology.cluster(), name);
         }
 
-        let mut moved = self.select(names);
+        let mut moved = select(&self.units, names);
         moved.retain(|unit| unit.instances_on(self.local).any(|own| own.is_master()));
         // `--to` runs only if it is verified, and the VRRP process has the best reply if there is nothing to move.
         let is_verified = !moved.is_empty() || target.is_some();
@@ -135,7 +135,9 @@ impl HandoverReview<'_> {
     }
 
     fn rejoin(&self, names: &[String]) -> HandoverAnswer {
-        conclude(&self.select(names), false, |unit| Rejoin::new(self.topology, unit, self.local).forecast())
+        conclude(&select(&self.units, names), false, |unit| {
+            Rejoin::new(self.topology, unit, self.local).forecast()
+        })
     }
 
     fn after(&self, moved: &[String], to: Option<&str>) -> Vec<Progress> {
@@ -157,7 +159,7 @@ impl HandoverReview<'_> {
         if moved.is_empty() {
             return vips;
         }
-        for router in self.select(moved).iter().flat_map(|unit| &unit.routers) {
+        for router in select(&self.units, moved).iter().flat_map(|unit| &unit.routers) {
             if let Some(own) = router.member(self.local).filter(|own| own.has_drain() == Some(true))
                 && router.masters().any(|master| master.has_drain() == Some(false))
             {
@@ -170,19 +172,19 @@ impl HandoverReview<'_> {
     fn target(&self, to: Option<&str>) -> Option<usize> {
         self.topology.cluster().find_by_name(to?)
     }
+}
 
-    /// Returns the units that `names` select. An empty list selects all.
-    fn select(&self, names: &[String]) -> Vec<&Unit<'_>> {
-        let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
-        let mut selected = Vec::new();
-        for unit in &self.units {
-            let has_named_member = unit.routers.iter().any(|router| names.contains(router.name()));
-            if names.is_empty() || names.contains(unit.name) || has_named_member {
-                selected.push(unit);
-            }
+/// Returns the units that `names` select. An empty list selects all.
+pub(super) fn select<'u, 'a>(units: &'u [Unit<'a>], names: &[String]) -> Vec<&'u Unit<'a>> {
+    let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
+    let mut selected = Vec::new();
+    for unit in units {
+        let has_named_member = unit.routers.iter().any(|router| names.contains(router.name()));
+        if names.is_empty() || names.contains(unit.name) || has_named_member {
+            selected.push(unit);
         }
-        selected
     }
+    selected
 }
 
 /// Combines the forecasts for `units`. One refusal stops the whole command.

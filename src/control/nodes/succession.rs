@@ -90,6 +90,12 @@ impl<'a> Succession<'a> {
         }
     }
 
+    /// Returns the name of the known node that wins the election, if there is only one and it is fit to hold the VIPs.
+    pub(super) fn fit_successor(&self) -> Option<&'a str> {
+        let [winner] = self.winners()[..] else { return None };
+        Purpose::Handover.blocker(&winner.obstacles).is_none().then_some(winner.label)
+    }
+
     /// Describes why two electable backups would not accept each other's adverts.
     fn difference_between_backups(&self) -> Option<&str> {
         for first in self.electable() {

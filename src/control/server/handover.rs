@@ -7,7 +7,8 @@ use vrrpd_proto::plan::ClusterFacts;
 
 use super::poll::Needs;
 use super::service::ControlService;
-use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, ReloadQuery};
+use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, ReloadQuery, UnitObservation, observe};
+use crate::state::own_instances;
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -47,6 +48,22 @@ async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery)
         service.refresh(Needs::Instances, Duration::ZERO).await;
     }
     None
+}
+
+/// Observes the instances and sync groups that `names` select. It polls the other nodes only if a probe's result is
+/// missing, and never waits long for a silent node. Returns `None` if the VRRP process does not respond.
+pub async fn observe_vips(service: &ControlService, names: &[String]) -> Option<Vec<UnitObservation>> {
+    let current = async || {
+        let is_fresh = service.refresh(Needs::Report, Duration::ZERO).await;
+        let cache = service.cache();
+        is_fresh.then(|| observe(&cache.known_nodes(), &own_instances(&cache), names))
+    };
+    let units = current().await?;
+    if units.iter().all(UnitObservation::is_settled) || !service.cache().nodes.is_enabled() {
+        return Some(units);
+    }
+    service.poll_nodes_briefly().await;
+    current().await
 }
 
 /// Polls all nodes, and answers `query` from their reports.

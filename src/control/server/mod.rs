@@ -12,10 +12,10 @@ mod routes;
 mod service;
 
 pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
-pub use handover::{answer_handover_query, answer_reload_query};
+pub use handover::{answer_handover_query, answer_reload_query, observe_vips};
 pub(crate) use http::percent_encode;
 pub use listener::{serve, serve_connection, serve_privileged, serve_remote};
-pub use outcome::{confirmed_outcome_of, handed_over, named_peers, outcome_of};
+pub use outcome::{Conclusion, handed_over, named_peers, outcome_of};
 pub use poll::{Needs, Poll, Polls};
 pub use queries::StatusQuery;
 pub use service::{ControlService, MAX_REPORT_AGE};

@@ -1,6 +1,6 @@
 //! Turns the VRRP engine's result of an operator command into the message that the operator sees.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -25,6 +25,51 @@ const FENCING_RISK: &str =
 const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance, \
     and with `vrrpd doctor` here that no firewall drops its adverts";
 
+/// The VRRP engine's reply to a command, with what the other nodes have reported since.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Conclusion {
+    reply: OperatorReply,
+    /// In the order of [`handed_over`].
+    progress: Vec<Progress>,
+    peers: PeerNames,
+}
+
+impl Conclusion {
+    /// Creates the conclusion of a command for which no other node was polled.
+    pub fn unreported(reply: OperatorReply) -> Self {
+        let progress = vec![Progress::Unknown; handed_over(&reply).len()];
+        Self::new(reply, progress, PeerNames::default())
+    }
+
+    /// `progress` is in the order of [`handed_over`].
+    pub fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
+        Self { reply, progress, peers }
+    }
+
+    /// Whether the command has moved VIPs to another node.
+    pub fn has_handed_over(&self) -> bool {
+        !self.progress.is_empty()
+    }
+
+    /// Records which nodes have answered a client probe, so that the message no longer calls their health unverified.
+    /// The keys of `holders` are the names of instances and sync groups.
+    pub(crate) fn record_answers(&mut self, holders: &HashMap<&str, &str>) {
+        let OperatorReply::Ended(outcomes) = &self.reply else { return };
+        let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
+        for ((name, outcome), progress) in moved.zip(&mut self.progress) {
+            if let (TargetOutcome::HandedOver(..), Progress::Unknown) = (outcome, &*progress)
+                && let Some(&holder) = holders.get(&**name)
+            {
+                *progress = Progress::Complete(holder.to_owned());
+            }
+        }
+    }
+
+    pub fn outcome(&self) -> Outcome {
+        confirmed_outcome_of(&self.reply, &self.progress, &self.peers)
+    }
+}
+
 /// Converts the VRRP engine's reply to an operator command into a message and a success or failure. The
 /// command succeeds only if it did so for every instance that it named.
 pub fn outcome_of(reply: &OperatorReply) -> Outcome {
@@ -33,7 +78,7 @@ pub fn outcome_of(reply: &OperatorReply) -> Outcome {
 
 /// Like [`outcome_of`], but the new masters' own reports take precedence over what this node has inferred from their
 /// adverts and announcements. `progress` is in the order of [`handed_over`].
-pub fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &PeerNames) -> Outcome {
+fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &PeerNames) -> Outcome {
     match reply {
         OperatorReply::Unknown(name, suggestion) => Outcome::Refused {
             why: RefusalReason::UnknownName,
@@ -124,6 +169,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::RejoinedInFault(_)
         | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
         | TargetOutcome::OtherVips
+        | TargetOutcome::Restored
         | TargetOutcome::IsMaster => true,
         TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
         TargetOutcome::LeftRunning { is_accepted, .. } => *is_accepted,
@@ -150,6 +196,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::NoFence
         | TargetOutcome::PeerDegraded { .. }
         | TargetOutcome::NothingToUndo { .. }
+        | TargetOutcome::Superseded
         | TargetOutcome::Removed => false,
     }
 }
@@ -349,6 +396,8 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         TargetOutcome::NoFence => {
             "Fencing is not configured: no vrrp_takeover has a `fence` block".to_owned()
         }
+        TargetOutcome::Superseded => "A later command has changed the instances".to_owned(),
+        TargetOutcome::Restored => format!("{name} has its earlier administrative state"),
         TargetOutcome::Removed => format!("{name} was removed by a reload before the command completed"),
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery, UnitObservation};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
     ServerHistory, StatusBatch,
@@ -88,6 +88,9 @@ pub(crate) enum ToControl {
     HandoverQuery(u32, HandoverQuery),
     /// Asks for a poll of the other nodes, for the plan of a reload. The number identifies the response.
     ReloadQuery(u32, ReloadQuery),
+    /// Asks where these instances and sync groups are, and what their client probes show. The number identifies the
+    /// response.
+    ObserveVips(u32, Vec<String>),
     /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
@@ -114,4 +117,6 @@ pub(crate) enum FromControl {
     HandoverAnswer(u32, HandoverAnswer),
     /// The response to [`ToControl::ReloadQuery`].
     ReloadAnswer(u32, ClusterFacts),
+    /// The response to [`ToControl::ObserveVips`]; `None` if the VRRP process does not respond.
+    VipsObserved(u32, Option<Vec<UnitObservation>>),
 }

@@ -296,6 +296,7 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
             ChildrenEvent::HandoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
+            ChildrenEvent::VipsObserved(number, units) => self.commands.vips_observed(number, units),
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mails(alerts) => alerts.iter().for_each(|alert| self.mailer.alert(alert)),
@@ -364,6 +365,11 @@ impl<'a> Supervisor<'a> {
             Request::Peers(id, query) => {
                 if !self.children.control_mut().query_handover(id, query) {
                     self.commands.peers_answered(id, HandoverAnswer::Unverified);
+                }
+            }
+            Request::Observe(number, names) => {
+                if !self.children.control_mut().observe_vips(number, names) {
+                    self.commands.vips_observed(number, None);
                 }
             }
             Request::Server { id, by, command } => {

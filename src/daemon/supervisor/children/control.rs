@@ -235,6 +235,12 @@ impl ControlProcess {
         self.process.is_running()
     }
 
+    /// Asks the control process to observe the VIPs of `names`. Returns false if it is not running.
+    pub(crate) fn observe_vips(&mut self, number: u32, names: Vec<String>) -> bool {
+        self.process.send(&ToControl::ObserveVips(number, names));
+        self.process.is_running()
+    }
+
     /// Asks the control process to poll the other nodes for the plan of a reload. The answer may never come.
     pub(crate) fn query_reload(&mut self, query: ReloadQuery) -> oneshot::Receiver<ClusterFacts> {
         let (sender, receiver) = oneshot::channel();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use vrrpd_control::nodes::HandoverAnswer;
+use vrrpd_control::nodes::{HandoverAnswer, UnitObservation};
 use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
@@ -58,6 +58,8 @@ pub(crate) enum ChildrenEvent {
     ServerReply(u32, String),
     /// What a poll of the other nodes means for the command with this ID.
     HandoverAnswer(u32, HandoverAnswer),
+    /// The answer to the request with this number, for a command that verifies its move.
+    VipsObserved(u32, Option<Vec<UnitObservation>>),
     /// Emails from the checker process, or for alerts about other nodes.
     Mails(Vec<Alert>),
     /// A page of the checker process's health problems, and the cursor of the next page.
@@ -282,6 +284,9 @@ impl Children {
             }
             FromControl::HandoverAnswer(id, answer) => {
                 return Some(ChildrenEvent::HandoverAnswer(id, answer));
+            }
+            FromControl::VipsObserved(number, units) => {
+                return Some(ChildrenEvent::VipsObserved(number, units));
             }
             FromControl::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
             FromControl::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),

@@ -6,8 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
-use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, UnitObservation};
+use vrrpd_control::verification::MoveCommand;
+use vrrpd_control::{
+    COMMAND_SOCKET, Conclusion, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of,
+};
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
@@ -16,6 +19,7 @@ use vrrpd_sys::kernel;
 use super::admin_state::{AdminStore, AfterWrite};
 use super::peer_checks::{PeerChecks, Step};
 use super::socket::{CommandId, CommandSocket, Received, Requester};
+use super::verifications::{self, Verifications};
 use crate::daemon::process::pid_paths::PidPaths;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
@@ -24,6 +28,7 @@ pub(crate) struct Commands {
     socket: CommandSocket,
     admin_state: AdminStore,
     peer_checks: PeerChecks,
+    verifications: Verifications,
     /// Commands that the VRRP process has not answered yet.
     awaiting_vrrp: Vec<CommandId>,
 }
@@ -42,6 +47,8 @@ pub(crate) enum Request {
     Vrrp(OperatorCommand),
     /// A query for the control process, whose answer must be passed to [`Commands::peers_answered`].
     Peers(CommandId, HandoverQuery),
+    /// A request to the control process, whose answer must be passed to [`Commands::vips_observed`] with the number.
+    Observe(u32, Vec<String>),
 }
 
 impl Request {
@@ -60,6 +67,7 @@ impl Commands {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
             admin_state: AdminStore::load(paths),
             peer_checks: PeerChecks::default(),
+            verifications: Verifications::default(),
             awaiting_vrrp: Vec::new(),
         }
     }
@@ -72,6 +80,7 @@ impl Commands {
     pub(crate) fn configure(&mut self, model: &Model) {
         self.open_socket(&model.global);
         self.peer_checks.configure(model);
+        self.verifications.configure(model);
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.
@@ -82,11 +91,15 @@ impl Commands {
     /// Whether an operator command or a write of the maintenance file is in progress that an upgrade would
     /// interrupt.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.awaiting_vrrp.is_empty() || self.peer_checks.is_busy() || self.admin_state.is_writing()
+        !self.awaiting_vrrp.is_empty()
+            || self.peer_checks.is_busy()
+            || self.verifications.is_busy()
+            || self.admin_state.is_writing()
     }
 
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
         self.peer_checks.finish(id);
+        self.verifications.finish(id);
         self.socket.reply(id, outcome);
     }
 
@@ -103,6 +116,7 @@ impl Commands {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
             step = self.peer_checks.next() => self.take_step(step),
+            () = self.verifications.wait() => self.advance_verification(),
             (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
@@ -114,6 +128,7 @@ impl Commands {
     ) -> Option<Request> {
         let to = if let ControlCommand::Switchover { to, .. } = &command { to.clone() } else { None };
         let is_forced = matches!(command, ControlCommand::Maintenance { force: true, .. });
+        let verified_move = MoveCommand::of(&command);
         let (names, action, info) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload { force, dry_run, deny_warnings } => {
@@ -159,6 +174,9 @@ impl Commands {
                 (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
         };
+        if let Some(verified_move) = verified_move {
+            self.verifications.add(id, verified_move, names.clone());
+        }
         let command = OperatorCommand { id, names, action, info: Arc::new(info) };
         let step = if is_forced { Step::Execute(command) } else { self.peer_checks.before(command, to)? };
         self.take_step(step)
@@ -167,7 +185,10 @@ impl Commands {
     fn take_step(&mut self, step: Step) -> Option<Request> {
         match step {
             Step::Ask(id, query) => return Some(Request::Peers(id, query)),
-            Step::Execute(command) => return self.execute(command),
+            Step::Execute(command) => {
+                let command = self.verifications.before(command)?;
+                return self.execute(command);
+            }
             Step::Refuse(id, message) => {
                 info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
                 self.reply(id, Outcome::Failed(message));
@@ -175,9 +196,36 @@ impl Commands {
             Step::UnknownNode(id, message) => {
                 self.reply(id, Outcome::refused(RefusalReason::UnknownName, message))
             }
-            Step::Conclude(id, outcome) => self.admin_state.reply_after_write(id, outcome),
+            Step::Conclude(id, conclusion) => self.conclude(id, conclusion),
         }
         None
+    }
+
+    fn conclude(&mut self, id: CommandId, conclusion: Conclusion) {
+        if let Some(outcome) = self.verifications.after(id, conclusion) {
+            self.admin_state.reply_after_write(id, outcome);
+        }
+    }
+
+    fn advance_verification(&mut self) -> Option<Request> {
+        match self.verifications.step(|id| self.socket.is_awaited(id))? {
+            verifications::Step::Observe(number, names) => Some(Request::Observe(number, names)),
+            verifications::Step::Execute(command) => self.execute(command),
+            verifications::Step::Undo(command) => Some(Request::Vrrp(command)),
+            verifications::Step::Reply(id, outcome) => {
+                self.admin_state.reply_after_write(id, outcome);
+                None
+            }
+        }
+    }
+
+    /// Ends a command that the VRRP process cannot execute or complete.
+    fn fail(&mut self, id: CommandId, outcome: Outcome) {
+        if self.verifications.is_undoing(id) {
+            self.verifications.record_undo(id, outcome);
+        } else {
+            self.reply(id, outcome);
+        }
     }
 
     fn execute(&mut self, command: OperatorCommand) -> Option<Request> {
@@ -231,7 +279,7 @@ impl Commands {
         if is_running {
             self.awaiting_vrrp.push(id);
         } else {
-            self.reply(id, Outcome::refused(RefusalReason::Unavailable, "The VRRP process is not running; try again when `vrrpd status` shows that it has restarted"));
+            self.fail(id, Outcome::refused(RefusalReason::Unavailable, "The VRRP process is not running; try again when `vrrpd status` shows that it has restarted"));
         }
         is_running
     }
@@ -240,8 +288,13 @@ impl Commands {
     pub(crate) fn vrrp_answered(&mut self, results: Vec<(CommandId, OperatorReply)>) {
         for (id, result) in results {
             self.awaiting_vrrp.retain(|pending| *pending != id);
-            if let Some(outcome) = self.peer_checks.after(id, result) {
-                self.admin_state.reply_after_write(id, outcome);
+            if self.verifications.is_undoing(id) {
+                self.verifications.record_undo(id, outcome_of(&result));
+                continue;
+            }
+            self.verifications.record_reply(id);
+            if let Some(conclusion) = self.peer_checks.after(id, result) {
+                self.conclude(id, conclusion);
             }
         }
     }
@@ -251,11 +304,16 @@ impl Commands {
         self.peer_checks.record(id, answer);
     }
 
+    /// Records the answer to a [`Request::Observe`].
+    pub(crate) fn vips_observed(&mut self, number: u32, units: Option<Vec<UnitObservation>>) {
+        self.verifications.record(number, units);
+    }
+
     /// Fails the commands that the VRRP process had not answered when it exited.
     pub(crate) fn vrrp_exited(&mut self) {
         for id in std::mem::take(&mut self.awaiting_vrrp) {
             let message = "The VRRP process exited before the command completed; check `vrrpd status` and run the command again";
-            self.reply(id, Outcome::Failed(message.to_owned()));
+            self.fail(id, Outcome::Failed(message.to_owned()));
         }
     }
 

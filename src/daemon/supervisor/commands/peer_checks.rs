@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
-use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, named_peers, outcome_of};
+use vrrpd_control::{Conclusion, handed_over, named_peers};
 use vrrpd_model::config::Model;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
@@ -51,7 +51,7 @@ pub(super) enum Step {
     /// Reply with this message that `--to` names no node.
     UnknownNode(CommandId, String),
     /// Reply to a command that has been executed.
-    Conclude(CommandId, Outcome),
+    Conclude(CommandId, Conclusion),
 }
 
 struct Check {
@@ -107,11 +107,11 @@ impl PeerChecks {
         self.targets.remove(&id);
     }
 
-    /// Holds the reply to a command back if it has moved VIPs or names a peer. Otherwise returns the outcome.
-    pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Outcome> {
+    /// Holds the reply to a command back if it has moved VIPs or names a peer. Otherwise returns the conclusion.
+    pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Conclusion> {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
         if !self.is_enabled || (progress.is_empty() && named_peers(&reply).is_empty()) {
-            return Some(outcome_of(&reply));
+            return Some(Conclusion::unreported(reply));
         }
         let now = Instant::now();
         self.add(id, Stage::After { reply, began: now, last_activity: now, progress }, now);
@@ -205,7 +205,7 @@ impl PeerChecks {
                     );
                     return None;
                 }
-                Step::Conclude(id, confirmed_outcome_of(&reply, &progress, &peers))
+                Step::Conclude(id, Conclusion::new(reply, progress, peers))
             }
         })
     }
@@ -251,6 +251,7 @@ fn verified(action: OperatorAction) -> Option<OperatorAction> {
 mod tests {
     use std::sync::Arc;
 
+    use vrrpd_control::Outcome;
     use vrrpd_model::config::VrrpInstance;
     use vrrpd_model::units::{AdvertInterval, Centiseconds, Vrid};
     use vrrpd_proto::engine::{Failback, TargetOutcome};
@@ -271,6 +272,11 @@ mod tests {
             peers: PeerNames::default(),
             without_drain: Vec::new(),
         }
+    }
+
+    fn has_failed_for_the_reason(step: &Step) -> bool {
+        let Step::Conclude(1, conclusion) = step else { return false };
+        matches!(conclusion.outcome(), Outcome::Failed(text) if text.contains("the reason"))
     }
 
     /// Advances `now` until there is a step.
@@ -355,10 +361,7 @@ mod tests {
                     step => break step,
                 }
             };
-            assert!(
-                matches!(&last, Step::Conclude(1, Outcome::Failed(text)) if text.contains("the reason")),
-                "{last:?}"
-            );
+            assert!(has_failed_for_the_reason(&last), "{last:?}");
             assert_eq!(now - began, limit);
         }
     }
@@ -375,9 +378,6 @@ mod tests {
                 step => break step,
             }
         };
-        assert!(
-            matches!(&last, Step::Conclude(1, Outcome::Failed(text)) if text.contains("the reason")),
-            "{last:?}"
-        );
+        assert!(has_failed_for_the_reason(&last), "{last:?}");
     }
 }

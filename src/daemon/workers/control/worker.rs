@@ -247,6 +247,12 @@ impl EventLoop<'_> {
                     FromControl::ReloadAnswer(id, control::answer_reload_query(&service, &query).await)
                 });
             }
+            ToControl::ObserveVips(number, names) => {
+                let service = service.clone();
+                self.peer_queries.spawn_local(async move {
+                    FromControl::VipsObserved(number, control::observe_vips(&service, &names).await)
+                });
+            }
             ToControl::Invalidate => service.invalidate(),
             ToControl::End => return ControlFlow::Break(()),
         }

@@ -11,6 +11,7 @@ use super::message::{
     AdminOverride, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome,
 };
 use super::switchover::{Switchover, SwitchoverOptions};
+use super::undo_log::UndoLog;
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
@@ -29,6 +30,7 @@ pub(in crate::engine) struct Commands {
     /// Operator commands that wait for an etcd health probe, each with its instances. The probe's timeout limits the
     /// wait.
     deferred: Vec<(OperatorCommand, Vec<InstanceId>)>,
+    undo_log: UndoLog,
 }
 
 /// An instance or sync group that a command applies to.
@@ -159,6 +161,10 @@ impl Commands {
             return Ok(slots.into_iter().map(target).collect());
         }
 
+        if command.action == OperatorAction::Undo && !self.undo_log.contains(command.id) {
+            return Err(OperatorReply::Ended(vec![("".into(), TargetOutcome::Superseded)]));
+        }
+
         let targets = self.unit_targets(slots, command, view)?;
         let is_on_hold = |target: &Target| Unit::new(view, &target.slots).admin_state() == AdminState::Hold;
         if command.action == OperatorAction::Return
@@ -219,6 +225,9 @@ impl Commands {
     ) -> Progress {
         let unit = Unit::new(view, &target.slots);
         self.cancel(command.action, unit, view, out);
+        if sets_admin_state(command.action, unit) {
+            self.undo_log.record(command.id, unit);
+        }
         let is_master = unit.is_master();
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
@@ -226,6 +235,11 @@ impl Commands {
             OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Progress::NoOutcome,
             OperatorAction::Announce => {
                 return self.announce(now, unit, out).map_or(Progress::NoOutcome, Progress::Ended);
+            }
+            OperatorAction::Undo => {
+                return self
+                    .undo(now, command, target, unit, out)
+                    .map_or(Progress::NoOutcome, Progress::Ended);
             }
             OperatorAction::Return if unit.admin_state() == AdminState::Hold => {
                 out.push(unit.set_state(AdminOverride::default()));
@@ -256,18 +270,30 @@ impl Commands {
             {
                 return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master(now)) };
             }
-            OperatorAction::SwitchOver { release } => {
-                SwitchoverOptions { release, force: false, is_verified: false, state: AdminState::Hold }
-            }
-            OperatorAction::ForceSwitchOver { release } => {
-                SwitchoverOptions { release, force: true, is_verified: false, state: AdminState::Hold }
-            }
-            OperatorAction::EnterMaintenance { release, force } => {
-                SwitchoverOptions { release, force, is_verified: false, state: AdminState::Maintenance }
-            }
+            OperatorAction::SwitchOver { release } => SwitchoverOptions {
+                release,
+                force: false,
+                is_verified: false,
+                is_urgent: false,
+                state: AdminState::Hold,
+            },
+            OperatorAction::ForceSwitchOver { release } => SwitchoverOptions {
+                release,
+                force: true,
+                is_verified: false,
+                is_urgent: false,
+                state: AdminState::Hold,
+            },
+            OperatorAction::EnterMaintenance { release, force } => SwitchoverOptions {
+                release,
+                force,
+                is_verified: false,
+                is_urgent: false,
+                state: AdminState::Maintenance,
+            },
             OperatorAction::VerifiedHandover { release, maintenance } => {
                 let state = if maintenance { AdminState::Maintenance } else { AdminState::Hold };
-                SwitchoverOptions { release, force: false, is_verified: true, state }
+                SwitchoverOptions { release, force: false, is_verified: true, is_urgent: false, state }
             }
         };
         let started = Switchover::new(now, command, target.name.clone(), unit).away(unit, options, out);
@@ -311,6 +337,28 @@ impl Commands {
     /// Stores a switchover that has started, or returns its outcome if it ended at once.
     fn track(&mut self, started: Result<Switchover, TargetOutcome>) -> Option<TargetOutcome> {
         started.map(|switchover| self.switchovers.push(switchover)).err()
+    }
+
+    /// Restores the state of `unit` before `command`. Returns the outcome, unless a switchover reports it later or the
+    /// command has not changed the unit.
+    fn undo(
+        &mut self,
+        now: Instant,
+        command: &OperatorCommand,
+        target: &Target,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Option<TargetOutcome> {
+        let prior = self.undo_log.get(command.id, unit)?.clone();
+        let switchover = Switchover::new(now, command, target.name.clone(), unit);
+        if prior.was_master {
+            self.track(Ok(switchover.reclaim(unit, out)))
+        } else if unit.is_master() && prior.admin.state != AdminState::Ordinary {
+            self.track(switchover.restore(unit, prior.admin, out))
+        } else {
+            out.push(unit.set_state(prior.admin));
+            Some(TargetOutcome::Restored)
+        }
     }
 
     fn announce(
@@ -383,6 +431,23 @@ impl Commands {
             out.push(CommandEffect::RefreshClaimFilter);
         }
         self.add_outcomes(switchover.number(), switchover.into_outcomes(outcome));
+    }
+}
+
+/// Whether `action` sets the administrative state of `unit`, even if only to the same one.
+fn sets_admin_state(action: OperatorAction, unit: Unit<'_>) -> bool {
+    match action {
+        OperatorAction::EnterMaintenance { .. }
+        | OperatorAction::VerifiedHandover { maintenance: true, .. }
+        | OperatorAction::LeaveMaintenance => true,
+        OperatorAction::SwitchOver { .. }
+        | OperatorAction::ForceSwitchOver { .. }
+        | OperatorAction::VerifiedHandover { .. } => unit.is_master(),
+        OperatorAction::Return => unit.admin_state() == AdminState::Hold,
+        OperatorAction::Announce
+        | OperatorAction::ConfirmFenced
+        | OperatorAction::Service(_)
+        | OperatorAction::Undo => false,
     }
 }
 

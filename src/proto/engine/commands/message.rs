@@ -139,6 +139,9 @@ pub enum OperatorAction {
     LeaveMaintenance,
     /// Run a `vrrpd service` subcommand on the named service.
     Service(ServiceAction),
+    /// Give every instance the role and the administrative state that it had before the command with the same ID. A
+    /// former master takes its VIPs back at once, even with `nopreempt`.
+    Undo,
 }
 
 /// The reply to an operator command.
@@ -244,6 +247,11 @@ pub enum TargetOutcome {
     },
     /// The adverts of the new master list other VIPs. This warning precedes the switchover's final outcome.
     OtherVips,
+    /// [`OperatorAction::Undo`] has changed nothing, because a later command concerns one of the instances. The name is
+    /// empty.
+    Superseded,
+    /// [`OperatorAction::Undo`] has restored the administrative state of an instance whose VIPs had not moved.
+    Restored,
 }
 
 /// How a switchover tried to make a peer take over.

@@ -13,6 +13,7 @@ mod reclaim;
 mod service_move;
 mod services;
 mod switchover;
+mod undo_log;
 mod view;
 mod weights;
 mod yielding;

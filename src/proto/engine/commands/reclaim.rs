@@ -1,4 +1,4 @@
-//! Takes the VIPs back after a handover to a peer whose checks are probably failing.
+//! Takes the VIPs back after a handover to a peer whose checks are probably failing, or that answers no client.
 
 use std::time::Duration;
 
@@ -15,10 +15,11 @@ const SETTLE_TIME: Duration = Duration::from_millis(250);
 /// Time for this node's advert to reach the peer and be handled there.
 const TRANSIT_TIME: Duration = Duration::from_millis(20);
 
-/// The last stage of a switchover that has refused its peer.
+/// The last stage of a switchover that is being undone.
 #[derive(Debug)]
 pub(super) struct Reclaim {
-    peer: DegradedPeer,
+    /// Set if the peer's priority is the reason.
+    degraded: Option<DegradedPeer>,
     phase: Phase,
     /// When the current phase ends.
     until: Instant,
@@ -36,10 +37,10 @@ enum Phase {
 }
 
 impl Reclaim {
-    /// Begins to take the VIPs back from `peer`, which has been MASTER for at most `tenure`.
+    /// Begins to take the VIPs back from a peer that has been MASTER for at most `tenure`.
     pub(super) fn begin(
         now: Instant,
-        peer: DegradedPeer,
+        degraded: Option<DegradedPeer>,
         tenure: Duration,
         unit: Unit<'_>,
         out: &mut Vec<CommandEffect>,
@@ -49,11 +50,12 @@ impl Reclaim {
         out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
         let takeovers = unit.takeovers();
         // A new master starts no service during the tie break.
-        let may_run_twice = !unit.moves_services_by_lease() && tenure + TRANSIT_TIME > TIE_BREAK_DELAY;
+        let may_run_twice =
+            !unit.moves_services_by_lease() && tenure.saturating_add(TRANSIT_TIME) > TIE_BREAK_DELAY;
         if may_run_twice {
-            Self { peer, phase: Phase::AwaitingStop, until: now + takeovers.time_to_stop() }
+            Self { degraded, phase: Phase::AwaitingStop, until: now + takeovers.time_to_stop() }
         } else {
-            Self { peer, phase: Phase::Settling, until: now + SETTLE_TIME }
+            Self { degraded, phase: Phase::Settling, until: now + SETTLE_TIME }
         }
     }
 
@@ -79,7 +81,10 @@ impl Reclaim {
         }
         let is_back = unit.is_fully_up();
         let has_failed = if unit.is_master() { takeovers.is_start_stalled() } else { !unit.needs_lease() };
-        (is_back || has_failed || now >= self.until)
-            .then_some(TargetOutcome::PeerDegraded { peer: self.peer, is_back })
+        (is_back || has_failed || now >= self.until).then(|| match self.degraded {
+            Some(peer) => TargetOutcome::PeerDegraded { peer, is_back },
+            None if is_back => TargetOutcome::IsMaster,
+            None => unit.stays_backup(now),
+        })
     }
 }

@@ -30,6 +30,8 @@ pub(super) struct SwitchoverOptions {
     pub(super) force: bool,
     /// The next master has reported that its checks are no worse than those of this node.
     pub(super) is_verified: bool,
+    /// Clients get no answer from this node, so it sends priority 0 instead of waiting to be preempted.
+    pub(super) is_urgent: bool,
     /// The administrative state to set once the VIPs have moved.
     pub(super) state: AdminState,
 }
@@ -72,13 +74,13 @@ enum Stage {
     Released,
     /// This node waits to become MASTER again after `vrrpd switchover --back`.
     Returning,
-    /// This node is taking the VIPs back from a peer whose checks are probably failing.
+    /// This node is taking the VIPs back from a peer that does not serve them.
     Reclaiming(Reclaim),
 }
 
 impl Switchover {
-    /// Creates a switchover for one instance or sync group. Either [`Self::away`] or [`Self::back`] must
-    /// follow.
+    /// Creates a switchover for one instance or sync group. A method such as [`Self::away`] must
+    /// then begin it.
     pub(super) fn new(now: Instant, command: &OperatorCommand, name: Arc<str>, unit: Unit<'_>) -> Self {
         Self {
             number: command.id,
@@ -100,7 +102,7 @@ impl Switchover {
     pub(super) fn away(
         mut self,
         unit: Unit<'_>,
-        SwitchoverOptions { release, force, is_verified, state }: SwitchoverOptions,
+        SwitchoverOptions { release, force, is_verified, is_urgent, state }: SwitchoverOptions,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
         let takeovers = unit.takeovers();
@@ -141,7 +143,7 @@ impl Switchover {
             has_owner: unit.has_owner(),
             has_takeover: !takeovers.is_empty(),
         };
-        self.stage = if conditions.can_yield() {
+        self.stage = if conditions.can_yield() && !is_urgent {
             out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
             Stage::Yielding
         } else if takeovers.has_services() {
@@ -168,6 +170,31 @@ impl Switchover {
         }
         self.until = self.since + unit.return_timeout();
         Ok(self)
+    }
+
+    /// Begins to undo a move to a peer, by taking the VIPs back at once.
+    pub(super) fn reclaim(mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Self {
+        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, None, Duration::MAX, unit, out));
+        self
+    }
+
+    /// Begins to undo the return of the VIPs, and to restore the maintenance or hold `prior`. Returns the command's outcome
+    /// as the error if it ends at once.
+    pub(super) fn restore(
+        mut self,
+        unit: Unit<'_>,
+        prior: AdminOverride,
+        out: &mut Vec<CommandEffect>,
+    ) -> Result<Self, TargetOutcome> {
+        let options = SwitchoverOptions {
+            release: false,
+            force: false,
+            is_verified: true,
+            is_urgent: true,
+            state: prior.state,
+        };
+        self.final_state = AdminOverride { master_priority: None, ..prior };
+        self.away(unit, options, out)
     }
 
     pub(super) fn number(&self) -> u32 {
@@ -210,7 +237,10 @@ impl Switchover {
             | OperatorAction::EnterMaintenance { release, .. } => {
                 release && matches!(self.stage, Stage::Yielding)
             }
-            OperatorAction::Announce | OperatorAction::ConfirmFenced | OperatorAction::Service(_) => false,
+            OperatorAction::Announce
+            | OperatorAction::ConfirmFenced
+            | OperatorAction::Service(_)
+            | OperatorAction::Undo => false,
         }
     }
 
@@ -308,7 +338,7 @@ impl Switchover {
         if self.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }
-        self.stage = Stage::Reclaiming(Reclaim::begin(now, peer, tenure, unit, out));
+        self.stage = Stage::Reclaiming(Reclaim::begin(now, Some(peer), tenure, unit, out));
     }
 
     /// Advances the switchover, and returns its outcome when it is over.

@@ -161,6 +161,12 @@ impl<'a> Unit<'a> {
             .find(|entry| entry.state == AdminState::Maintenance)
     }
 
+    /// Returns the most restrictive administrative state among the instances, with its author, reason and time limit.
+    pub(super) fn admin_override(self) -> AdminOverride {
+        let overrides = self.ids().filter_map(|id| self.view.admin.get(id));
+        overrides.max_by_key(|entry| entry.state).cloned().unwrap_or_default()
+    }
+
     /// Whether the instance, or any member of its sync group, is MASTER.
     pub(super) fn is_master(self) -> bool {
         self.instances().any(|member| member.is_master())

@@ -1,11 +1,8 @@
 //! `client_probe`: when it runs, which node reports its failure, and which alerts it raises.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpListener;
-use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
 
+use super::server::{HEALTHY, Server, UNHEALTHY};
 use super::site::{LIMIT, Site, VIP};
 use crate::daemon::monitoring::metrics::get;
 use crate::harness::cli::run_command;
@@ -13,38 +10,12 @@ use crate::harness::downloads;
 use crate::harness::node::{Node, Program};
 
 const PROBE: &str = "@vrrpd client_probe http://10.0.0.100/health?token=hunter2";
-const HEALTHY: &str = "HTTP/1.0 200 OK\r\n\r\n";
-const UNHEALTHY: &str = "HTTP/1.0 503 Unavailable\r\n\r\n";
-
-/// A web server on port 80 of a node. It runs until the test ends.
-struct Server {
-    response: Arc<Mutex<Vec<u8>>>,
-}
-
-impl Server {
-    fn start(site: &Site, number: usize) -> Self {
-        let listener = site.lab.host(number).namespace().inside(|| TcpListener::bind("0.0.0.0:80")).unwrap();
-        let response = Arc::new(Mutex::new(Vec::from(HEALTHY)));
-        let shared = Arc::clone(&response);
-        thread::spawn(move || {
-            for mut stream in listener.incoming().flatten() {
-                let response = shared.lock().unwrap().clone();
-                let _may_be_closed = stream.read(&mut [0; 1024]).and_then(|_| stream.write_all(&response));
-            }
-        });
-        Self { response }
-    }
-
-    fn respond_with(&self, response: impl Into<Vec<u8>>) {
-        *self.response.lock().unwrap() = response.into();
-    }
-}
 
 #[track_caller]
-fn wait_for_status(site: &Site, node: &Node, text: &str) {
+pub(super) fn wait_for_status(site: &Site, node: &Node, text: &str) {
     let mut output = String::new();
     let found = site.lab.host(1).wait(LIMIT, || {
-        output = run_command(node, &["status"]).1;
+        output = run_command(node, &["status"]).1.split_whitespace().collect::<Vec<_>>().join(" ");
         output.contains(text)
     });
     assert!(found.is_some(), "no `{text}` in:\n{output}");
@@ -176,6 +147,126 @@ fn an_invalid_probe_is_ignored_at_a_start_and_rejects_a_reload() {
     assert_eq!(run_command(&node, &["reload"]).0, Some(0));
     wait_for_status(&site, &node, "this node holds the VIP");
     assert_eq!(check(&node), Some(0));
+}
+
+#[test]
+fn a_slow_answer_is_an_outage_only_beyond_the_timeout_and_why_remembers_it() {
+    let site = Site::new(2);
+    let server = Server::start(&site, 1);
+    let [master, backup] = [1, 2].map(|number| site.start(number, &site.configuration(number, "", PROBE)));
+    wait_for_status(&site, &backup, "verified by lb2");
+    server.respond_after(Duration::from_millis(2400));
+    wait_for_status(&site, &backup, "add a longer `timeout` to the `client_probe` line");
+
+    backup.write_configuration(&site.configuration(2, "", &format!("{PROBE} timeout 20")));
+    assert_eq!(run_command(&backup, &["reload"]).0, Some(0));
+    for node in [&backup, &master] {
+        wait_for_status(&site, node, "verified by lb2");
+        let why = run_command(node, &["why", "web"]).1.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(why.contains("The client probe of web from lb2 was failing from"), "{why}");
+        assert!(why.contains("while lb1 was MASTER: http://10.0.0.100/health failed: timed out"), "{why}");
+    }
+
+    backup.write_configuration(&site.configuration(2, "", &format!("{PROBE} timeout 0")));
+    let (status, output) = run_command(&backup, &["reload"]);
+    assert!(status == Some(1) && output.contains("0.1 to 300 seconds"), "{output}");
+}
+
+#[test]
+fn the_remedy_follows_the_error_and_its_command_runs_as_printed() {
+    let site = Site::new(2);
+    let servers = [1, 2].map(|number| Server::start(&site, number));
+    let [master, backup] = [1, 2].map(|number| site.start(number, &site.configuration(number, "", PROBE)));
+    wait_for_status(&site, &backup, "verified by lb2");
+
+    servers[0].respond_with(UNHEALTHY);
+    wait_for_status(&site, &master, "Check its log and its backends");
+    assert!(!run_command(&master, &["status"]).1.contains("switchover"));
+
+    site.block_service(1, "reject with tcp reset");
+    wait_for_status(&site, &master, "listens on the VIP");
+    wait_for_status(&site, &master, "check the firewall and the routes of lb2");
+    wait_for_status(&site, &master, "run `vrrpd switchover web` on lb1");
+    assert_eq!(run_command(&master, &["switchover", "web"]).0, Some(0));
+}
+
+#[test]
+fn the_line_of_a_new_vip_is_paused_until_the_master_has_that_vip() {
+    for block in ["virtual_ipaddress", "virtual_ipaddress_excluded"] {
+        let site = Site::new(2);
+        let server = Server::start(&site, 1);
+        let [master, backup] =
+            [1, 2].map(|number| site.start(number, &site.configuration(number, "", PROBE)));
+        let add_vip = |number, node: &Node| {
+            let lines = format!("client_probe tcp 10.0.0.101:80\n{PROBE}\n{block} {{\n10.0.0.101/24\n}}");
+            node.write_configuration(&site.configuration(number, "", &lines));
+            assert_eq!(run_command(node, &["reload"]).0, Some(0));
+        };
+
+        add_vip(2, &backup);
+        wait_for_status(&site, &backup, "succeeded; the probe of 10.0.0.101 is paused");
+        server.respond_with(UNHEALTHY);
+        wait_for_status(
+            &site,
+            &backup,
+            "the client probe from lb2 fails: http://10.0.0.100/health returned 503",
+        );
+        server.respond_with(HEALTHY);
+
+        add_vip(1, &master);
+        site.lab.wait(LIMIT, "both lines pass", || {
+            let status = run_command(&backup, &["status"]).1;
+            status.contains("verified by lb2") && !status.contains("paused")
+        });
+        // The VIP has clients now.
+        master.write_configuration(&site.configuration(1, "", PROBE));
+        assert_eq!(run_command(&master, &["reload", "--force"]).0, Some(0));
+        wait_for_status(&site, &backup, "the client probe from lb2 fails: tcp 10.0.0.101:80");
+    }
+}
+
+#[test]
+fn a_probe_that_the_observer_translates_does_not_count() {
+    for (probe, vip, backend) in [
+        ("http://10.0.0.100/", "ip daddr 10.0.0.100 dnat ip", "10.0.0.3"),
+        ("dns 10.0.0.100 example.com", "ip daddr 10.0.0.100 dnat ip", "10.0.0.3"),
+        ("ping 10.0.0.100", "ip daddr 10.0.0.100 dnat ip", "10.0.0.3"),
+        ("ping 2001:db8::1", "ip6 daddr 2001:db8::1 dnat ip6", "2001:db8::3"),
+    ] {
+        let site = Site::new(3);
+        let _servers = [1, 3].map(|number| Server::start(&site, number));
+        let host = site.lab.host(2);
+        host.output(&format!(
+            "nft add table inet site ; add chain inet site out {{ type nat hook output priority -100 ; }} ; \
+             add rule inet site out {vip} to {backend} ; add rule inet site out udp dport 9 redirect"
+        ));
+        let line = format!("client_probe {probe}");
+        let [_master, backup] =
+            [1, 2].map(|number| site.start(number, &site.configuration(number, "", &line)));
+        wait_for_status(&site, &backup, "a NAT rule on this node redirects the probe");
+        assert!(!run_command(&backup, &["status"]).1.contains("verified"), "{probe}");
+
+        // Connection tracking alone changes nothing.
+        host.output("nft flush chain inet site out ; add rule inet site out udp dport 9 redirect");
+        wait_for_status(
+            &site,
+            &backup,
+            if probe.starts_with("dns") { "connection refused" } else { "verified by lb2" },
+        );
+    }
+}
+
+#[test]
+fn an_ipv6_ping_keeps_reaching_a_master_with_a_vmac() {
+    let site = Site::new(2);
+    let [_master, backup] = [1, 2].map(|number| {
+        let text = site.configuration(number, "", "use_vmac\nclient_probe ping 2001:db8::100");
+        site.lab.host(number).start(Program::Subject, &text.replace(VIP, "fe80::100/64\n2001:db8::100/64"))
+    });
+    wait_for_status(&site, &backup, "verified by lb2");
+    // The master's neighbor entry for the backup fails after 8 s.
+    site.lab.assert_holds(Duration::from_secs(20), "no outage is reported", || check(&backup) != Some(2));
+    wait_for_status(&site, &backup, "verified by lb2");
 }
 
 mod last_release {

@@ -1,5 +1,6 @@
 //! `nodes`: daemons that poll each other over a management network.
 
+mod server;
 mod site;
 
 mod alerts;
@@ -8,4 +9,5 @@ mod commands;
 mod drift;
 mod outages;
 mod polling;
+mod verified_moves;
 mod views;

@@ -89,6 +89,14 @@ impl Site {
         if succeeds { fs::remove_file(file) } else { fs::write(file, "") }.unwrap();
     }
 
+    /// Adds a firewall rule with `verdict` for the connections to port 80 of node `number`, in the table `inet block`.
+    pub(super) fn block_service(&self, number: usize, verdict: &str) {
+        self.lab.host(number).output(&format!(
+            "nft add table inet block ; add chain inet block in {{ type filter hook input priority 0 ; }} ; \
+             add rule inet block in tcp dport 80 {verdict}"
+        ));
+    }
+
     /// Returns a path for a file of node `number`, in a directory that all users can read.
     pub(super) fn file(&self, name: &str, number: usize) -> PathBuf {
         self.directory.path().join(format!("{name}{number}"))
