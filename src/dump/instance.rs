@@ -371,6 +371,7 @@ fn write_notify_scripts(page: &mut Page, notify: &NotifyScripts) {
         ("Generic", &notify.every),
         ("Master rx lower pri", &notify.master_rx_lower_pri),
         ("Alert", &notify.alert),
+        ("Drain", &notify.drain),
     ];
     for (event, script) in all {
         page.script_field(&format!("{event} state transition script"), script.as_deref());

@@ -436,7 +436,7 @@ fn is_below_a_second(seconds: &str) -> bool {
 /// Whether `setting` has a command that both keepalived and vrrpd run.
 fn is_script(block: &Setting, setting: &Setting) -> bool {
     match ScriptKind::of(setting.keyword()) {
-        None | Some(ScriptKind::Alert) => false,
+        None | Some(ScriptKind::Extension) => false,
         Some(ScriptKind::Check) => {
             matches!(block.keyword(), "vrrp_script" | "MISC_CHECK") && block.child("probe").is_none()
         }

@@ -48,13 +48,14 @@ pub(crate) struct NotifyDraft {
     pub(crate) every: NotifySlot,
     pub(crate) master_rx_lower_pri: NotifySlot,
     pub(crate) alert: NotifySlot,
+    pub(crate) drain: NotifySlot,
     pub(crate) priority_changes: Option<bool>,
     pub(crate) smtp_alert: Option<bool>,
 }
 
 impl NotifyDraft {
     /// Returns every `notify*` script field, whether set or not.
-    pub(crate) fn all(&mut self) -> [&mut NotifySlot; 8] {
+    pub(crate) fn all(&mut self) -> [&mut NotifySlot; 9] {
         [
             &mut self.master,
             &mut self.backup,
@@ -64,6 +65,7 @@ impl NotifyDraft {
             &mut self.every,
             &mut self.master_rx_lower_pri,
             &mut self.alert,
+            &mut self.drain,
         ]
     }
 }

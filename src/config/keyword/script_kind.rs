@@ -18,8 +18,8 @@ pub enum ScriptKind {
     Server,
     /// A script of `global_defs` that runs at startup or shutdown, or reads a FIFO.
     Global,
-    /// `notify_alert`, which keepalived does not have.
-    Alert,
+    /// `notify_alert` and `notify_drain`, which keepalived does not have.
+    Extension,
 }
 
 impl ScriptKind {

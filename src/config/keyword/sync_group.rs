@@ -37,6 +37,7 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
         Row::script("notify_backup", ScriptKind::StateChange, |d, script| d.notify.backup = script),
         Row::script("notify_fault", ScriptKind::StateChange, |d, script| d.notify.fault = script),
         Row::script("notify_stop", ScriptKind::Stop, |d, script| d.notify.stop = script),
+        Row::script("notify_drain", ScriptKind::Extension, |d, script| d.notify.drain = script),
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         Row::flag("sync_group_tracking_weight", |d| d.tracking_weight = true),

@@ -185,8 +185,8 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::script("notify_master_rx_lower_pri", ScriptKind::StateChange, |d, script| {
             d.notify.master_rx_lower_pri = script
         }),
-        // `notify_alert` is a vrrpd extension, here and in `global_defs`.
-        Row::script("notify_alert", ScriptKind::Alert, |d, script| d.notify.alert = script),
+        Row::script("notify_drain", ScriptKind::Extension, |d, script| d.notify.drain = script),
+        Row::script("notify_alert", ScriptKind::Extension, |d, script| d.notify.alert = script),
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         // Gratuitous ARP and neighbour advertisements.

@@ -1,10 +1,11 @@
-//! Lints for `drain_connections`.
+//! Lints for `drain_connections` and `notify_drain`.
 
 use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
 
 use super::Finding;
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
+    lint_unused_scripts(model, found);
     if !model.global.has_drain_connections {
         return;
     }
@@ -42,6 +43,34 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                  lost the role; remove `drain_connections` from this instance"
             );
             add("drain-with-role", text);
+        }
+    }
+}
+
+/// Reports each `notify_drain` of an instance or sync group that never drains.
+fn lint_unused_scripts(model: &Model, found: &mut Vec<Finding>) {
+    let mut add = |block, name: &String, reason| {
+        let text = format!(
+            "the `notify_drain` script of `{name}` never runs, because {reason}; add that keyword, or remove `notify_drain`"
+        );
+        found.push(Finding {
+            code: "drain-without-effect",
+            block,
+            name: name.clone(),
+            keyword: "notify_drain",
+            text,
+        });
+    };
+
+    for instance in &model.instances {
+        if instance.notify.drain.is_some() && instance.drain_connections.is_none() {
+            add("vrrp_instance", &instance.name, "the instance has no `drain_connections`");
+        }
+    }
+    for group in model.sync_groups.iter().filter(|group| group.notify.drain.is_some()) {
+        let mut draining = model.instances.iter().filter(|instance| instance.drain_connections.is_some());
+        if !draining.any(|instance| group.members.contains(&instance.name)) {
+            add("vrrp_sync_group", &group.name, "no member has `drain_connections`");
         }
     }
 }

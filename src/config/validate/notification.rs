@@ -16,6 +16,7 @@ pub(super) fn complete(draft: NotifyDraft, global: &GlobalDraft) -> NotifyScript
         every,
         master_rx_lower_pri,
         alert,
+        drain,
         priority_changes,
         smtp_alert,
     } = draft;
@@ -30,6 +31,7 @@ pub(super) fn complete(draft: NotifyDraft, global: &GlobalDraft) -> NotifyScript
         every: command(every),
         master_rx_lower_pri: command(master_rx_lower_pri),
         alert: command(alert.or_else(|| global.notify.alert.clone())),
+        drain: command(drain),
         priority_changes: priority_changes.unwrap_or(global.notify.priority_changes),
         smtp_alert: smtp_alert
             .or(global.notify.smtp_alert_vrrp)

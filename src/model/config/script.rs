@@ -77,6 +77,8 @@ pub struct NotifyScripts {
     /// `notify_alert`, or its default from `global_defs`: runs when another router's adverts conflict with
     /// this node's configuration or state.
     pub alert: Option<Box<Command>>,
+    /// `notify_drain`: runs once in each drain, when the successor receives the new connections.
+    pub drain: Option<Box<Command>>,
     /// `notify_priority_changes`, or its global default: write each change of the effective priority to the
     /// notify FIFOs.
     pub priority_changes: bool,
@@ -90,13 +92,17 @@ impl NotifyScripts {
         self.master.is_some() || self.every.is_some()
     }
 
-    /// Whether any script is configured.
-    pub fn has_any(&self) -> bool {
-        self.commands().next().is_some()
+    /// Whether any script is configured, apart from `notify_drain`, which no state change runs by itself.
+    pub fn has_any_except_drain(&self) -> bool {
+        self.except_drain().next().is_some()
     }
 
     /// Iterates over the scripts that are configured.
     pub fn commands(&self) -> impl Iterator<Item = &Command> {
+        self.except_drain().chain(self.drain.as_deref())
+    }
+
+    fn except_drain(&self) -> impl Iterator<Item = &Command> {
         let Self { master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert, .. } = self;
         [master, backup, fault, stop, deleted, every, master_rx_lower_pri, alert]
             .into_iter()

@@ -32,6 +32,8 @@ pub(super) struct Drain {
     advert_deadline: Option<Instant>,
     /// From when the successor receives all new connections. `None` until another node has taken over.
     settled_at: Option<Instant>,
+    /// Whether `notify_drain` is still to run.
+    is_notify_pending: bool,
     /// The successor's latest query.
     query: Option<Signal>,
     connections: Option<u64>,
@@ -64,6 +66,7 @@ impl Drain {
             stop_deadline: None,
             advert_deadline: successor_timeout.map(|timeout| now + timeout),
             settled_at: successor_timeout.is_none().then_some(now + SETTLE_TIME),
+            is_notify_pending: true,
             query: None,
             connections: None,
             found: Vec::new(),
@@ -97,6 +100,15 @@ impl Drain {
 
     pub(super) fn settled_at(&self) -> Option<Instant> {
         self.settled_at
+    }
+
+    /// Returns when `notify_drain` runs. Clients that it disconnects must reconnect to the successor.
+    pub(super) fn notify_at(&self) -> Option<Instant> {
+        self.settled_at.filter(|_| self.is_notify_pending)
+    }
+
+    pub(super) fn record_notified(&mut self) {
+        self.is_notify_pending = false;
     }
 
     /// Returns until when the successor's first query can be expected. `None` if it has arrived.

@@ -163,7 +163,9 @@ impl Drains {
             self.forwardings.insert(id, forwarding);
         } else {
             info!(instance = %settings.name(), "continuing the drain of the previous VRRP process");
-            self.add_drain(now, Drain::begin(now, settings, saved.until, None, out));
+            let mut drain = Drain::begin(now, settings, saved.until, None, out);
+            drain.record_notified();
+            self.add_drain(now, drain);
         }
     }
 
@@ -372,6 +374,7 @@ impl Drains {
         Instant::earliest(&[
             if let Counting::DueAt(at) = self.counting { Some(at) } else { None },
             self.drains.values().map(|drain| drain.limit().at).min(),
+            self.drains.values().filter_map(Drain::notify_at).min(),
             self.forwardings.values().map(Forwarding::deadline).min(),
             self.forwardings.keys().filter_map(|id| self.settled_at(*id)).min(),
             self.warnings.values().map(|shown| shown.until).min(),
@@ -379,7 +382,8 @@ impl Drains {
         ])
     }
 
-    pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
+    /// Runs the expired timers. Returns the instances whose `notify_drain` script is now due.
+    pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<Action>) -> Vec<InstanceId> {
         self.end_expired_drains(now, out);
         self.end_expired_forwardings(now, out);
         for forwarding in self.forwardings.values_mut() {
@@ -388,6 +392,18 @@ impl Drains {
         self.warnings.retain(|_, shown| now < shown.until);
         self.unanswered.retain(|_, until| now < *until);
         self.count_if_due(now, out);
+        self.take_due_notifications(now)
+    }
+
+    fn take_due_notifications(&mut self, now: Instant) -> Vec<InstanceId> {
+        let mut ids = Vec::new();
+        for (id, drain) in &mut self.drains {
+            if drain.notify_at().is_some_and(|at| at <= now) {
+                drain.record_notified();
+                ids.push(*id);
+            }
+        }
+        ids
     }
 
     fn end_expired_drains(&mut self, now: Instant, out: &mut Vec<Action>) {

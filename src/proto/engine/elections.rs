@@ -103,10 +103,6 @@ impl Elections {
         &self.drains
     }
 
-    pub(super) fn drains_mut(&mut self) -> &mut Drains {
-        &mut self.drains
-    }
-
     pub(super) fn masters(&self) -> Vec<Slot> {
         self.instances.slots().filter(|slot| self.instances[*slot].is_master()).collect()
     }
@@ -435,6 +431,18 @@ impl Elections {
             drain_transitions::receive_signal(interface, signal, &self.instances, &mut self.drains, cx);
         } else {
             self.drains.handle(cx.now, event, cx.out);
+        }
+    }
+
+    pub(super) fn run_drain_timers(&mut self, cx: &mut Environment<'_>) {
+        let to_notify = self.drains.due(cx.now, cx.out);
+        if to_notify.is_empty() {
+            return;
+        }
+        for slot in self.instances.slots_of(&to_notify) {
+            self.instances[slot].notify_drain(&mut self.instance_actions);
+            self.forward_actions(self.instances.id(slot), cx);
+            self.groups.notify_drain(slot, cx.out);
         }
     }
 
@@ -791,7 +799,8 @@ impl Elections {
 
         let has_fifo = model.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
         for (slot, settings) in Slot::enumerate(&model.instances) {
-            let has_scripts = has_fifo || settings.notify.has_any() || self.groups.has_scripts(slot);
+            let has_scripts =
+                has_fifo || settings.notify.has_any_except_drain() || self.groups.has_scripts(slot);
             self.instances[slot].calls_mut().set_has_scripts(has_scripts);
         }
         removed
@@ -990,7 +999,7 @@ impl Elections {
         }
         cx.out[first..].sort_by_key(shutdown_order);
         self.run_timers(cx);
-        self.drains.due(now, cx.out);
+        self.run_drain_timers(cx);
     }
 }
 

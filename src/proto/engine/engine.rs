@@ -385,7 +385,7 @@ impl Engine {
         // This follows the instance timers, so that a stalled master has noticed its stall and does not
         // announce.
         self.elections.send_paced_announcements(now, out);
-        self.elections.drains_mut().due(now, out);
+        self.with_elections(now, out, Elections::run_drain_timers);
         for _ in 0..CheckQueue::BATCH {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);

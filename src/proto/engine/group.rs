@@ -37,6 +37,8 @@ struct Group {
     notified: Option<State>,
     /// Whether the shutdown has been notified.
     has_stopped: bool,
+    /// Whether `notify_drain` has run since the group was last MASTER.
+    has_notified_drain: bool,
     /// The combined health of the sync group's members.
     health: Health,
 }
@@ -124,7 +126,7 @@ impl SyncGroups {
 
     /// Whether the instance is in a group that has notify scripts.
     pub(super) fn has_scripts(&self, slot: Slot) -> bool {
-        self.index_of(slot).is_some_and(|group| self.groups[group].scripts.has_any())
+        self.index_of(slot).is_some_and(|group| self.groups[group].scripts.has_any_except_drain())
     }
 
     /// Returns the slots of the members of the group `name`, if there is such a group.
@@ -225,6 +227,17 @@ impl SyncGroups {
         self.notify_all(instances, out);
     }
 
+    /// Runs the `notify_drain` script of the instance's sync group, unless the drain of another member has done so. The
+    /// successor takes over all members together.
+    pub(super) fn notify_drain(&mut self, slot: Slot, out: &mut Vec<Action>) {
+        let Some(index) = self.index_of(slot) else { return };
+        let group = &mut self.groups[index];
+        if group.scripts.drain.is_some() && !group.has_notified_drain {
+            group.has_notified_drain = true;
+            out.push(group.notification(NoticeKind::Draining));
+        }
+    }
+
     /// Emits the last notification of each sync group.
     pub(super) fn notify_stop(&mut self, out: &mut Vec<Action>) {
         for group in &mut self.groups {
@@ -274,8 +287,9 @@ impl Group {
             members,
             member_ids,
             scripts: settings.notify.clone(),
-            notified: previous.and_then(|group| group.notified),
+            notified: previous.as_ref().and_then(|group| group.notified),
             has_stopped: false,
+            has_notified_drain: previous.is_some_and(|group| group.has_notified_drain),
             health: Health::default(),
         }
     }
@@ -288,6 +302,9 @@ impl Group {
         let before = self.notified.replace(state);
         if before == Some(state) {
             return None;
+        }
+        if state == State::Master {
+            self.has_notified_drain = false;
         }
         if before.is_some() {
             info!("VRRP_Group({}) Syncing instances to {state} state", self.name);

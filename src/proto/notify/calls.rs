@@ -50,6 +50,7 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
             ("notify_alert", &scripts.alert)
         }
+        NoticeKind::Draining => ("notify_drain", &scripts.drain),
         NoticeKind::Entered(State::Init) | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {
             ("", &None)
         }

@@ -61,6 +61,7 @@ pub(super) fn fifo_state(notice: &Notice) -> Option<&'static str> {
         NoticeKind::Deleted => Some("FAULT"),
         NoticeKind::LowerPriorityAdvert => Some("MASTER_RX_LOWER_PRI"),
         NoticeKind::PriorityChanged(State::Init)
+        | NoticeKind::Draining
         | NoticeKind::Conflict { .. }
         | NoticeKind::Alert { .. }
         | NoticeKind::NodeAlert { .. } => None,

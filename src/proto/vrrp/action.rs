@@ -176,4 +176,6 @@ pub enum NoticeKind {
         state: State,
         is_over: bool,
     },
+    /// The instance is draining, and its successor receives the new connections (`notify_drain`).
+    Draining,
 }

@@ -547,6 +547,13 @@ impl Instance {
         }
     }
 
+    /// Runs `notify_drain`, also after the instance has stopped.
+    pub fn notify_drain(&self, out: &mut Vec<Action>) {
+        if self.settings().notify.drain.is_some() {
+            out.push(notice(&self.election, NoticeKind::Draining));
+        }
+    }
+
     /// Raises or clears a lease, fencing or service alert (`notify_alert`).
     pub fn notify_alert(&mut self, what: TakeoverAlert, is_over: bool, out: &mut Vec<Action>) {
         self.notifier.notify_alert(what, is_over, &self.election, out);

@@ -103,6 +103,12 @@ impl<H> Queue<H> {
         self.store_queue(instance, queue);
     }
 
+    /// Starts a script that waits for no other, and that neither delays another nor causes its repetition.
+    pub(super) fn start_independent(&mut self, instance: InstanceId, script: H) {
+        let id = self.new_run(instance);
+        self.steps.push(Step::Start(id, instance, StartReason::Due, script));
+    }
+
     /// Records a script that a previous process has `started`. Its exit must be reported to [`Self::ended`].
     pub(super) fn adopt(&mut self, instance: InstanceId, started: Instant, is_overtaken: bool) -> RunId {
         let id = self.new_run(instance);

@@ -56,6 +56,8 @@ struct Job {
     is_triggered_by_peer: bool,
     /// Whether the script has already run for the current state.
     is_repetition: bool,
+    /// For `notify_drain`, from when the end of a shutdown terminates the script.
+    terminable_from: Option<Instant>,
 }
 
 /// A notify script that has ended. It has no result if it was adopted or never started.
@@ -161,6 +163,12 @@ impl NotifyRunner {
             NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
                 self.queue.state(now, alerts_of(instance), jobs, Self::ALERT_WAIT);
             }
+            NoticeKind::Draining => {
+                if let Some(job) = jobs.pop() {
+                    let terminable_from = Some(now + Self::MIN_TIME_AT_STOP);
+                    self.queue.start_independent(instance, Job { terminable_from, ..job });
+                }
+            }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
         }
         self.take_steps(now, &notice.name);
@@ -177,7 +185,13 @@ impl NotifyRunner {
         for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
             call.variables.extend(variable.clone());
             let period = self.failures.period(instance);
-            jobs.push(Job { call, period, is_triggered_by_peer, is_repetition: false });
+            jobs.push(Job {
+                call,
+                period,
+                is_triggered_by_peer,
+                is_repetition: false,
+                terminable_from: None,
+            });
         }
         jobs
     }
@@ -300,7 +314,7 @@ impl NotifyRunner {
     }
 
     fn record_result(&mut self, job: &Job, result: &RunResult) {
-        let Job { call, period, is_triggered_by_peer, is_repetition } = job;
+        let Job { call, period, is_triggered_by_peer, is_repetition, .. } = job;
         let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
         // A second `mount` or `ip route add` fails because the first one has succeeded, which is no problem.
         let is_first_failure = !is_repetition && self.failures.record(*period, failure);
@@ -347,14 +361,18 @@ impl NotifyRunner {
         self.queue.has_queued(instance) || self.ready_of.contains_key(&instance)
     }
 
-    /// Terminates the scripts of earlier states at the end of a shutdown, so that they cannot undo the stop scripts. As
-    /// in keepalived, the processes that they have started continue.
-    pub fn terminate_overtaken(&self) {
-        for (_, (group, Job { call, .. })) in
-            self.groups.iter().filter(|(id, _)| self.queue.is_overtaken(**id))
-        {
-            warn!(instance = &*call.instance, "{call} of an earlier state is still running; terminating it");
-            group.terminate_leader();
+    /// At the end of a shutdown, terminates the scripts of earlier states, so that they cannot undo the stop scripts, and
+    /// any `notify_drain` script that hangs. As in keepalived, the processes that they have started continue.
+    pub fn terminate_outdated(&self, now: Instant) {
+        for (id, (group, Job { call, terminable_from, .. })) in &self.groups {
+            let instance = &*call.instance;
+            if self.queue.is_overtaken(*id) {
+                warn!(instance, "{call} of an earlier state is still running; terminating it");
+                group.terminate_leader();
+            } else if terminable_from.is_some_and(|from| from <= now) {
+                warn!(instance, "{call} is still running after the drain has ended; terminating it");
+                group.terminate_leader();
+            }
         }
     }
 

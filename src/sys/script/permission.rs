@@ -294,6 +294,7 @@ fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = (&'static st
         every,
         master_rx_lower_pri,
         alert,
+        drain,
         priority_changes: _,
         smtp_alert: _,
     } = scripts;
@@ -306,6 +307,7 @@ fn notify_commands(scripts: &NotifyScripts) -> impl Iterator<Item = (&'static st
         ("notify", every),
         ("notify_master_rx_lower_pri", master_rx_lower_pri),
         ("notify_alert", alert),
+        ("notify_drain", drain),
     ]
     .into_iter()
     .filter_map(|(keyword, command)| Some((keyword, command.as_deref()?)))

@@ -335,7 +335,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::boolean("seccomp", |g, yes| g.model.seccomp = yes),
-        Row::script("notify_alert", ScriptKind::Alert, |g, script| {
+        Row::script("notify_alert", ScriptKind::Extension, |g, script| {
             remember(g, "notify_alert", script.clone());
             g.notify.alert = script;
         })

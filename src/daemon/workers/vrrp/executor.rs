@@ -816,7 +816,7 @@ impl Executor {
         let (finished, ()) = tokio::join!(notify_scripts, self.fifos.finish(FIFO_TIMEOUT));
 
         match finished {
-            Ok(()) => self.notify_scripts.terminate_overtaken(),
+            Ok(()) => self.notify_scripts.terminate_outdated(kernel::now()),
             Err(_) => self.notify_scripts.kill_all(),
         }
         self.scripts.kill_all();

@@ -38,6 +38,7 @@ impl Alert {
             NoticeKind::LowerPriorityAdvert
             | NoticeKind::PriorityChanged(_)
             | NoticeKind::Kept(_)
+            | NoticeKind::Draining
             | NoticeKind::NodeAlert { .. } => {
                 return None;
             }

@@ -44,7 +44,10 @@ impl Alerts {
                 notice.scripts.reports_deleted || (self.faults && reported != Some(State::Fault))
             }
             NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => true,
-            NoticeKind::LowerPriorityAdvert | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,
+            NoticeKind::LowerPriorityAdvert
+            | NoticeKind::PriorityChanged(_)
+            | NoticeKind::Kept(_)
+            | NoticeKind::Draining => false,
             // The supervisor mails these itself, so that it can combine them.
             NoticeKind::NodeAlert { .. } => false,
         }

@@ -61,9 +61,11 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("vrrp_instance", "drain_connections"),
         ("vrrp_instance", "fast_handover"),
         ("vrrp_instance", "notify_alert"),
+        ("vrrp_instance", "notify_drain"),
         ("vrrp_instance", "reset_connections"),
         ("vrrp_script", "probe"),
         ("vrrp_script", "selects_role"),
+        ("vrrp_sync_group", "notify_drain"),
         ("track_file", "selects_role"),
     ];
     assert_eq!(added, BTreeSet::from(expected));

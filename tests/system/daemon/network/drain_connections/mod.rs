@@ -4,6 +4,7 @@ mod forwarding;
 mod in_guest;
 mod last_release;
 mod moves;
+mod notify_drain;
 mod old_master;
 mod pair;
 mod warnings;
