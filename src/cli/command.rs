@@ -1,5 +1,6 @@
 //! Sends an operator command to the running daemon and prints the result.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
@@ -9,6 +10,7 @@ use nix::unistd::{Gid, Group};
 use vrrpd_control::api::Report;
 use vrrpd_control::client::{self, ClientError, Reply};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
+use vrrpd_model::text::visible;
 
 use super::denial::Denial;
 use super::outcome::visible_lines;
@@ -16,6 +18,9 @@ use super::query::describe_unreachable;
 use super::stream::Stream;
 use super::{Outcome, drain_wait, progress};
 use crate::exit::Exit;
+
+/// The largest number of instances and sync groups that an error lists.
+const MAX_LISTED_NAMES: usize = 20;
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
 pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Exit {
@@ -42,6 +47,9 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
             ControlCommand::Upgrade {} => too_old("vrrpd upgrade", "restart it to run the installed binary"),
             _ => outcome_of(&error, &socket),
         },
+        Err(ClientError::Rejected(404, error)) if !instances_of(command).is_empty() => {
+            Outcome::error(Exit::Usage, format!("{error}\n{}", describe_valid_names(command, read_socket)))
+        }
         Err(error) => outcome_of(&error, &socket),
     };
     let status = outcome.print_reply();
@@ -85,6 +93,26 @@ fn instances_of(command: &ControlCommand) -> &[String] {
         ControlCommand::Switchover { names, .. } | ControlCommand::Maintenance { names, .. } => names,
         _ => &[],
     }
+}
+
+/// Explains which names `command` accepts. Operators often name a node instead.
+fn describe_valid_names(command: &ControlCommand, read_socket: &Path) -> String {
+    let instances = client::status(read_socket, &[]).map(|reply| reply.value.instances).unwrap_or_default();
+    let mut names = BTreeSet::new();
+    for instance in &instances {
+        names.insert(visible(&instance.name));
+        names.extend(instance.group.as_deref().map(visible));
+    }
+
+    let mut text = match names.len() {
+        1..=MAX_LISTED_NAMES => format!("Valid names: {}.", Vec::from_iter(names).join(", ")),
+        _ => "`vrrpd status` lists the valid names.".to_owned(),
+    };
+    text += " `--all` selects all instances. The command acts on the node on which it runs";
+    if matches!(command, ControlCommand::Switchover { .. }) {
+        text += ", and `--to` names the next master";
+    }
+    text + "."
 }
 
 fn too_old(feature: &str, remedy: &str) -> Outcome {

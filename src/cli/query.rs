@@ -23,8 +23,10 @@ const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub fn run_query(query: &Query, socket: &Path) -> Exit {
     let outcome = match query {
         Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
-        Query::Status { names, json, .. } => client::status(socket, names)
-            .map(|reply| Outcome { status: exit_status(&reply), ..Outcome::output(table(reply, *json)) }),
+        Query::Status { names, json, .. } => client::status(socket, names).map(|reply| Outcome {
+            status: exit_status(&reply),
+            ..Outcome::output(table(reply, names, *json))
+        }),
         Query::Why { name, json } => client::why(socket, name.as_deref()).map(|reply| {
             let (status, style) = (exit_status(&reply), Stream::Stdout.style());
             let text = if *json { reply.json } else { text::explanation(&reply.value, Utc::now(), style) };
@@ -44,8 +46,12 @@ pub fn run_query(query: &Query, socket: &Path) -> Exit {
     outcome.print_reply()
 }
 
-fn table(reply: Reply<Node>, json: bool) -> String {
-    if json { reply.json } else { text::table(&reply.value, Utc::now(), Stream::Stdout.style()) }
+fn table(reply: Reply<Node>, names: &[String], json: bool) -> String {
+    if json {
+        return reply.json;
+    }
+    let format = if names.is_empty() { text::table } else { text::selection };
+    format(&reply.value, Utc::now(), Stream::Stdout.style())
 }
 
 /// While the VRRP process does not respond, a reply contains the problems but not the requested state.
@@ -142,7 +148,7 @@ fn wait(
             progress::describe(&reply.value)
         )),
     };
-    Ok(Outcome { out: table(reply, json), ..outcome })
+    Ok(Outcome { out: table(reply, &[], json), ..outcome })
 }
 
 /// Whether a request fails like this until the daemon has opened its socket and started its VRRP process.
@@ -182,7 +188,8 @@ pub(super) fn describe_unreachable(cause: &io::Error, socket: &Path) -> String {
             let state = if keepalived::is_running() {
                 "vrrpd is not running; keepalived is running instead, and has no control socket"
             } else {
-                "vrrpd is not running, or its control socket is disabled (`control off`)"
+                "vrrpd is not running. If it failed to start, `vrrpd -t` or `journalctl -u vrrpd` shows why. A running \
+                 vrrpd does not answer with `control off`"
             };
             format!(
                 "{state}. If vrrpd was started with -r or -s, pass the same option. No process listens on {socket}"

@@ -17,8 +17,7 @@ const HEADING: Style = Style::new().bold();
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
-const NO_DAEMON: &str =
-    "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
+const NO_DAEMON: &str = "note: vrrpd does not answer on this node, so only the host was checked; if it failed to start, `vrrpd -t` or `journalctl -u vrrpd` shows why";
 const KEEPALIVED_RUNS: &str =
     "note: keepalived is running on this node, so the host and its files were checked for a migration";
 /// The last line before a migration if the configuration cannot be examined.

@@ -212,6 +212,12 @@ pub(super) fn parse(
     })
 }
 
+/// Whether a command lacks both the names of its instances and `--all`, which clap's message does not mention.
+fn lacks_instance_names(error: &clap::Error) -> bool {
+    let Some(ContextValue::Strings(missing)) = error.get(ContextKind::InvalidArg) else { return false };
+    error.kind() == ErrorKind::MissingRequiredArgument && missing.iter().any(|name| name == "<NAME>...")
+}
+
 fn usage_error(mut error: clap::Error, subcommand: &str) -> Outcome {
     // Word the suggestion like those in vrrpd's other messages. clap's tip to put `--` before an unknown option is misleading.
     error.remove(ContextKind::Suggested);
@@ -219,6 +225,10 @@ fn usage_error(mut error: clap::Error, subcommand: &str) -> Outcome {
         error.remove(ContextKind::SuggestedValue).or_else(|| error.remove(ContextKind::SuggestedArg));
     if let Some(similar) = similar {
         let tip = format!("did you mean `{similar}`?");
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    if lacks_instance_names(&error) {
+        let tip = "name an instance or sync group, as `vrrpd status` lists them, or use `--all`";
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     let message = error.to_string();

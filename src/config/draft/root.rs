@@ -27,6 +27,8 @@ pub(crate) struct Draft {
     pub(crate) scripts: Vec<Located<VrrpScript>>,
     /// The names of the `vrrp_script` blocks that have a `probe` but no `script`.
     pub(crate) checks_without_script: BTreeSet<String>,
+    /// Whether keepalived would reject the configuration, because it has an extension without `@vrrpd`.
+    pub(crate) needs_vrrpd: bool,
     pub(crate) role_checks: RoleChecks,
     pub(crate) link_delays: Vec<Located<UpDownDelay>>,
     pub(crate) linkbeats: Vec<(IfName, Linkbeat)>,

@@ -163,6 +163,17 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
 
 fn global_defs(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     GLOBAL_DEFS.apply(statement.children(), &mut draft.global, &mut draft.seen_in_global, context);
+    draft.needs_vrrpd |= needs_vrrpd(statement, context);
+}
+
+/// Whether `block` uses one of the main extensions without the `@vrrpd` condition that hides it from keepalived.
+fn needs_vrrpd(block: &Statement, context: &Context<'_>) -> bool {
+    const EXTENSIONS: [&str; 6] =
+        ["client_probe", "drain_connections", "fast_handover", "metrics", "nodes", "notify_drain"];
+
+    let extensions = block.children().iter().filter(|statement| EXTENSIONS.contains(&statement.keyword()));
+    let mut lines = extensions.filter_map(|statement| context.lines.physical(statement.position()));
+    lines.any(|line| !line.before().contains("@vrrpd"))
 }
 
 fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
@@ -198,6 +209,7 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
 
 fn vrrp_instance(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let Some(name) = only_name("vrrp_instance", statement, context) else { return };
+    draft.needs_vrrpd |= needs_vrrpd(statement, context);
     let first = *draft.instance_names.entry(name.value.clone()).or_insert(name.position);
     if first != name.position {
         return redefined("vrrp_instance", name, first, context);

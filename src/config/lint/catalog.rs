@@ -137,12 +137,13 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "drain-without-effect",
-        title: "`drain_connections` has no effect on an instance",
-        why: "The keyword does not apply to an instance with a `vrrp_takeover` or without accept mode, or while any \
-              virtual server uses a firewall mark. It also needs a VIP on the instance's interface that is not \
-              link-local. A move breaks the instance's connections, as without the keyword.",
+        title: "`drain_connections` or `notify_drain` has no effect",
+        why: "`drain_connections` does not apply to an instance with a `vrrp_takeover` or without accept mode, or \
+              while any virtual server uses a firewall mark. It also needs a VIP on the instance's interface that is \
+              not link-local. A move breaks the instance's connections, as without the keyword. `notify_drain` runs \
+              only in a drain.",
         example: "vrrp_instance web { drain_connections 60 no_accept ... }",
-        remedy: "Set `drain_connections` only in the instances to which it applies.",
+        remedy: "Set `drain_connections` only in the instances to which it applies, and `notify_drain` only beside it.",
     },
     Lint {
         code: "drain-without-routes",
@@ -197,6 +198,14 @@ pub static ALL: &[Lint] = &[
               the lease's key.",
         example: "a.conf: vrrp_takeover web { lease { ... } }\nb.conf: no lease",
         remedy: "Use the same `vrrp_takeover` block, with the same name, on every node.",
+    },
+    Lint {
+        code: "metrics-address-copied",
+        title: "nodes have the same `metrics` address",
+        why: "Only one node has the address, so Prometheus and the other nodes cannot poll the rest. A master does not \
+              count such a node as a standby.",
+        example: "a.conf: metrics 10.0.0.1:9165\nb.conf: metrics 10.0.0.1:9165",
+        remedy: "Give each node its own address in `metrics`. A file for all nodes can select it with `@NAME` conditions.",
     },
     Lint {
         code: "multicast-differs",
@@ -316,7 +325,9 @@ pub static ALL: &[Lint] = &[
         code: "probe-without-script",
         title: "keepalived drops a check that has only a `probe`",
         why: "keepalived does not know `probe` and ignores a `vrrp_script` without `script`. A node that runs \
-              keepalived with this file, in a mixed pair or after a rollback, keeps the VIP when its service fails.",
+              keepalived with this file, in a mixed pair or after a rollback, keeps the VIP when its service fails. \
+              A file that has a keyword such as `fast_handover` without `@vrrpd` is not meant for keepalived, and does \
+              not get this lint.",
         example: "vrrp_script chk {\n    @vrrpd probe tcp 127.0.0.1:80\n}",
         remedy: "Add a `script` that performs the same check. vrrpd never runs it, so the program need not be \
               installed there. Allow this lint if no node runs keepalived.",

@@ -42,6 +42,7 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     cluster.errors.extend(unbacked.into_findings(nodes));
 
     traffic::compare(nodes, &comparison, &mut cluster.findings);
+    super::nodes::compare_listeners(nodes, &mut cluster.findings);
     cluster.errors.retain(|(_, error)| !is_allowed(nodes, error));
     cluster.findings.retain(|(_, finding)| !is_allowed(nodes, finding));
     cluster

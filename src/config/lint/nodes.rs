@@ -1,10 +1,10 @@
-//! The lint for a node that polls the others but cannot be polled itself.
+//! The lints for a node that the others cannot poll.
 
 use std::net::SocketAddr;
 
 use vrrpd_model::config::Model;
 
-use super::Finding;
+use super::{Finding, Member};
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let (nodes, listeners) = (&model.global.nodes, &model.global.metrics.addresses);
@@ -29,4 +29,25 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         keyword: "nodes",
         text: format!("the other nodes cannot poll this node, because {advice}"),
     });
+}
+
+/// Reports each node that has the `metrics` addresses of an earlier one, unless there are enough addresses for all.
+pub(super) fn compare_listeners(nodes: &[Member<'_>], found: &mut Vec<(usize, Finding)>) {
+    let addresses: Vec<_> = nodes.iter().map(|node| node.model.metrics_node_addresses()).collect();
+    for (index, own) in addresses.iter().enumerate() {
+        let Some(first) = addresses[..index].iter().position(|other| other == own) else { continue };
+        let sharing = addresses.iter().filter(|other| *other == own).count();
+        let Some(address) = own.first().filter(|_| own.len() < sharing) else { continue };
+
+        let text = format!(
+            "{} and {} both have the `metrics` address {address}, so one of them cannot be polled; give each node its \
+             own address",
+            nodes[first].name, nodes[index].name
+        );
+        let code = "metrics-address-copied";
+        found.push((
+            index,
+            Finding { code, block: "global_defs", name: String::new(), keyword: "metrics", text },
+        ));
+    }
 }

@@ -150,6 +150,12 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             probe("tcp localhost:80"),
         ),
         (
+            "probe-without-script",
+            probe("tcp localhost:80").replace("script /bin/true", "")
+                + "global_defs {\n @vrrpd fast_handover\n}\n",
+            probe("tcp localhost:80").replace("script /bin/true", "") + "global_defs {\n fast_handover\n}\n",
+        ),
+        (
             "client-probe-not-of-vip",
             instance("a", 1, &format!("{VIP}\n client_probe tcp localhost:80")),
             instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80")),
@@ -182,6 +188,11 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             with_server("UDP", "drain_connections 60"),
         ),
         ("drain-without-effect", draining("no_accept"), draining("")),
+        (
+            "drain-without-effect",
+            draining("notify_drain /bin/true root").replace("drain_connections 60", ""),
+            draining("notify_drain /bin/true root"),
+        ),
         ("drain-without-effect", draining("").replace("/24", "/24 dev eth1"), draining("")),
         (
             "drain-without-effect",
@@ -320,6 +331,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "drain-differs",
         "fencing-differs",
         "lease-differs",
+        "metrics-address-copied",
         "multicast-differs",
         "network-address",
         "no-script-user",

@@ -28,7 +28,8 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         has_block: _,
         mut global,
         scripts,
-        checks_without_script,
+        mut checks_without_script,
+        needs_vrrpd,
         role_checks,
         link_delays,
         linkbeats,
@@ -119,6 +120,10 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let announce_limits = AnnounceLimits { alone: announce_gaps, groups: garp_groups };
     let omitted_scripts = std::mem::take(&mut context.defined.omitted_scripts);
     let omitted_scripts = omitted_scripts.finish(&usable_scripts, &instances, &sync_groups);
+
+    if needs_vrrpd {
+        checks_without_script.clear();
+    }
 
     let base = BaseModel::new(Model {
         global,

@@ -199,7 +199,8 @@ fn weighted_check_fails_without_a_failover() {
 #[test]
 fn peer_stopped() {
     let pair = stopped_lb2();
-    let opening = Opening { clients: "is held by lb1", cause: "(connection refused)", action: "start vrrpd" };
+    let opening =
+        Opening { clients: "is held by lb1", cause: "(connection refused)", action: "192.0.2.2:9165" };
     let mut cache = pair.cache_with_nodes(LB1);
     insta::assert_snapshot!(checked_views(&pair, &cache, &opening));
 

@@ -126,6 +126,7 @@ impl<'a> Cluster<'a> {
             peer: self.peer(nodes),
             alerts: false,
             text: format!("{} {predicate}", router.name()),
+            remedy: None,
         }
     }
 
@@ -170,6 +171,19 @@ impl<'a> Cluster<'a> {
         unknown
     }
 
+    /// Returns what to do about the first node that gives no report and is not in maintenance.
+    pub(super) fn unknown_node_remedy(&self) -> Option<String> {
+        let is_unplanned =
+            |view: &NodeView| matches!(view.contact, Contact::Unknown { in_maintenance: false, .. });
+        let address = self.views.iter().find(|view| is_unplanned(view))?.address;
+        Some(format!(
+            "Start vrrpd on {ip} if it is not running. Otherwise, check that the `metrics` line there has {address}, and \
+             that its firewall allows TCP port {port} from this node.",
+            ip = address.ip(),
+            port = address.port()
+        ))
+    }
+
     pub(super) fn unknown_node_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (view, label) in self.views.iter().zip(&self.labels) {
@@ -181,6 +195,7 @@ impl<'a> Cluster<'a> {
                 peer: Some(view.address),
                 alerts: false,
                 text: format!("{label} is unknown since {}: {reason}", since.local("%Y-%m-%d %H:%M:%S")),
+                remedy: None,
             });
         }
         findings

@@ -139,6 +139,7 @@ impl<'a> Difference<'a> {
             peer: cluster.peer(self.nodes()),
             alerts,
             text,
+            remedy: None,
         }
     }
 }

@@ -19,6 +19,8 @@ pub struct Finding {
     pub alerts: bool,
     /// One sentence without a full stop, bounded and escaped.
     pub text: String,
+    /// What to do, if the usual remedy of the alert does not apply.
+    pub remedy: Option<String>,
 }
 
 /// The kinds of [`Finding`], the most serious first.

@@ -47,6 +47,7 @@ fn among(cluster: &Cluster<'_>, subject: &str, masters: &[Member<'_>]) -> Option
         instance,
         peer: cluster.peer(holders.iter().map(|holder| holder.node)),
         text,
+        remedy: None,
     })
 }
 

@@ -219,7 +219,7 @@ impl<'a> Succession<'a> {
         }
         refuse(
             &format!("{} has the same or a higher priority", rival.label),
-            "Put that node into maintenance first; it can preempt when that ends",
+            "Put the node that would win into maintenance first; it can preempt when that ends",
         )
     }
 

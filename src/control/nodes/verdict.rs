@@ -361,7 +361,9 @@ impl<'a> VerdictBuilder<'a> {
         if let Some(master) = master {
             finding.alerts = !is_planned && finding.instance.is_some() && self.cluster.is_local(master.node);
         }
-        self.add(VipVerdict::NoStandby, finding, None);
+        let remedy = self.cluster.unknown_node_remedy();
+        finding.remedy.clone_from(&remedy);
+        self.add(VipVerdict::NoStandby, finding, remedy);
     }
 
     fn unavailable_nodes(&self, backups: &[ClassifiedBackup<'_>]) -> Vec<UnavailableNode> {

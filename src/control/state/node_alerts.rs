@@ -30,6 +30,8 @@ pub struct NodeCondition {
     /// The other node, unless `nodes` lists none.
     pub peer: Option<IpAddr>,
     pub sentence: String,
+    /// What to do, if the usual remedy of the problem does not apply.
+    pub remedy: Option<String>,
 }
 
 /// An alert about other nodes that is currently raised.

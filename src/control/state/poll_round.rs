@@ -44,7 +44,13 @@ fn cluster_round(cache: &StateCache, views: &[NodeView]) -> PollRound {
 fn add_outages(round: &mut PollRound, instance: Identity, vip: &VipStatus, peer: Option<IpAddr>) {
     for problem in vip.problems.iter().filter(|problem| problem.severity == Severity::Critical) {
         if let Some(kind) = NodeAlert::of_outage(problem.code) {
-            round.conditions.push(NodeCondition { instance, kind, peer, sentence: problem.cause.clone() });
+            round.conditions.push(NodeCondition {
+                instance,
+                kind,
+                peer,
+                sentence: problem.cause.clone(),
+                remedy: None,
+            });
         }
     }
 
@@ -81,7 +87,13 @@ fn conditions(
 
         if seen.insert((instance, kind)) {
             let peer = finding.peer.map(|address| address.ip()).or(first_peer);
-            conditions.push(NodeCondition { instance, kind, peer, sentence: finding.text });
+            conditions.push(NodeCondition {
+                instance,
+                kind,
+                peer,
+                sentence: finding.text,
+                remedy: finding.remedy,
+            });
         }
     }
     conditions

@@ -76,7 +76,10 @@ impl Pair {
             let mut instances = cache.description().instances.iter();
             let name = &instances.find(|instance| instance.identity == alert.instance).unwrap().name;
             let code = alert.kind.problem_code();
-            let problem = Problem::new(code, ObjectKind::Instance, name, self.lan.now(), alert.sentence);
+            let mut problem = Problem::new(code, ObjectKind::Instance, name, self.lan.now(), alert.sentence);
+            if let Some(remedy) = &alert.remedy {
+                problem = problem.with_remedy(remedy);
+            }
             problems.push(problem.affecting([name]).with_provisional_cause());
         }
         cache.set_problems(merge(problems));

@@ -80,6 +80,16 @@ pub(crate) fn vip_summary(instance: &Instance) -> Option<String> {
     }
 }
 
+/// Lists the VIPs of each instance for which [`vip_summary`] omits some.
+pub(super) fn vip_lists(node: &Node, style: Style) -> String {
+    let mut text = String::new();
+    for instance in node.instances.iter().filter(|instance| instance.addresses.len() > 1) {
+        let vips: Vec<&str> = instance.addresses.iter().map(|vip| vip.address.as_str()).collect();
+        text += &style.sentence(&format!("VIPs of {}: {}", instance.name, vips.join(", ")));
+    }
+    text
+}
+
 pub(crate) fn master_address(instance: &Instance) -> String {
     let address = instance.master.as_ref().and_then(|master| master.address);
     address.map_or("another node".to_owned(), |address| address.to_string())

@@ -26,7 +26,7 @@ pub use check::{check, plugin_text};
 pub use drain::describe_drain;
 pub use format::count;
 pub use nodes::nodes;
-pub use status::table;
+pub use status::{selection, table};
 pub use style::Style;
 pub(crate) use style::Tone;
 pub use watch::Watch;

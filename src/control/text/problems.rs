@@ -20,6 +20,10 @@ pub(super) fn verdict(node: &str, verdict: Verdict, diagnosis: &Diagnosis<'_>, s
 /// Counts the problems. A cause with its consequences is one problem.
 pub(crate) fn summary(diagnosis: &Diagnosis<'_>) -> String {
     match diagnosis.causes.len() + diagnosis.omitted {
+        // The verdict on a VIP can precede its problem, or concern only another node.
+        0 if diagnosis.vips.iter().any(|line| line.severity != Verdict::Ok) => {
+            "but a VIP needs attention".to_owned()
+        }
         0 => "no problems".to_owned(),
         number => count(number, "problem"),
     }

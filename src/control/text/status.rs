@@ -23,6 +23,11 @@ pub fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     ])
 }
 
+/// Formats [`table`] for selected instances, followed by all VIPs of those that have several.
+pub fn selection(node: &Node, now: DateTime<Utc>, style: Style) -> String {
+    paragraphs([table(node, now, style), instances::vip_lists(node, style)])
+}
+
 /// Formats the verdict, the problems, and which parts of the status are unavailable.
 pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     let health = legacy::health(node);

@@ -373,6 +373,8 @@ pub(crate) enum FromVrrp {
     /// The replay protection state of these VRRP instances, which the supervisor keeps for a replacement VRRP
     /// process.
     ReplayStates(HashMap<InstanceKey, ReplayState>),
+    /// A shutdown has stopped the instances. The process may go on draining their connections.
+    InstancesStopped,
     /// All sysctls that the VRRP process has changed and not yet restored.
     Settings(Vec<ChangedSetting>),
     /// These track scripts, which were ignored until their first success, have succeeded.

@@ -339,6 +339,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::QueuedScripts(_)
                 | FromVrrp::EtcdFallback(_)
                 | FromVrrp::Changes(_)
+                | FromVrrp::InstancesStopped
                 | FromVrrp::Rejections(_)
                 | FromVrrp::Instances { .. },
             ) => {}

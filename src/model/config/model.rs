@@ -1,6 +1,7 @@
 //! The root of a validated configuration, and its static addresses, routes and rules.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -30,8 +31,9 @@ pub struct Model {
     /// The names of the track scripts that count from their first run, but that vrrpd 0.1.0 ignored until their first
     /// success. They have [`VrrpScript::unproven`] only in a daemon that was upgraded while it ignored them.
     pub formerly_ignored_checks: BTreeSet<String>,
-    /// The names of the `vrrp_script` blocks that have a `probe` but no `script`, which keepalived drops. This is not
-    /// a field of [`VrrpScript`], so that adding or removing the unused `script` does not restart the check.
+    /// The names of the `vrrp_script` blocks that have a `probe` but no `script`, which keepalived drops. It is empty
+    /// if the configuration is not meant for keepalived. This is not a field of [`VrrpScript`], so that adding or
+    /// removing the unused `script` does not restart the check.
     pub checks_without_script: BTreeSet<String>,
     /// The blocks with `selects_role`. They are listed here, so that adding the keyword does not restart a check.
     pub role_checks: RoleChecks,
@@ -76,6 +78,26 @@ pub struct Model {
 }
 
 impl Model {
+    /// Returns the `metrics` addresses that belong to a single node, in ascending order. There are none if a listener
+    /// has the unspecified address. Loopback addresses, VIPs and static addresses are omitted.
+    pub fn metrics_node_addresses(&self) -> Vec<IpAddr> {
+        let mut addresses: Vec<IpAddr> = self.global.metrics.addresses.iter().map(SocketAddr::ip).collect();
+        if !self.global.control || addresses.iter().any(IpAddr::is_unspecified) {
+            return Vec::new();
+        }
+
+        addresses.retain(|address| !address.is_loopback() && !self.adds_address(*address));
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses
+    }
+
+    /// Whether `address` is a VIP or a static address.
+    fn adds_address(&self, address: IpAddr) -> bool {
+        let vips = self.instances.iter().flat_map(|instance| instance.all_addresses());
+        vips.chain(&self.statics.addresses).any(|added| added.prefix.address() == address)
+    }
+
     /// Returns the packets that the virtual servers receive. `others` are virtual servers that this model does not list.
     pub fn balanced_traffic(&self, others: &[VirtualService]) -> BalancedTraffic {
         let listed = self.virtual_servers.iter().map(VirtualService::of);

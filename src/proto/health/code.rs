@@ -74,6 +74,7 @@ pub enum Code {
     ClientProbeFailed,
     MasterUnreachable,
     AdvertsMissing,
+    MetricsUnavailable,
 }
 
 /// The fixed properties of a [`Code`].
@@ -129,6 +130,7 @@ impl Code {
         Self::ProcessUnresponsive,
         Self::HistoryUnavailable,
         Self::StateNotSaved,
+        Self::MetricsUnavailable,
         Self::NoStandby,
         Self::MasterUnreachable,
         Self::ConfigDrift,
@@ -455,6 +457,13 @@ impl Code {
                 Warning,
                 "Maintenance state not saved",
                 "Free disk space or make the file system writable. vrrpd then saves the state by itself.",
+            ),
+            Self::MetricsUnavailable => (
+                "metrics_unavailable",
+                Warning,
+                "Metrics listener unavailable",
+                "Stop the program that uses the port, which `ss -lntp` shows; vrrpd then opens the listener by itself. \
+                 Or change `metrics`, and run `vrrpd reload`.",
             ),
             Self::NoStandby => (
                 "no_standby",

@@ -75,6 +75,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("of_two_daemons_the_second_gets_the_name_when_the_first_ends", "its log lines differ"),
     ("with_dbus_the_control_process_always_runs", "it has no status interface"),
     ("the_control_process_runs_on_demand_and_knows_the_history", "it has no status interface"),
+    ("commands_show_the_valid_names_and_all_vips_of_a_named_instance", "it has no status interface"),
     ("wait_reports_what_it_waits_for_and_completion_knows_the_instance", "it has no status interface"),
     (
         "a_manager_finds_the_state_however_late_or_often_the_agent_starts",

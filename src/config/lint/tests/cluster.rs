@@ -259,6 +259,17 @@ fn nodes_lines_must_list_the_same_addresses_in_any_order() {
         findings(both, "nodes 10.0.0.2:1"),
         ["1 nodes-differ: `nodes` lists 10.0.0.1:1 on a but not on b; use the same line on all nodes"]
     );
+
+    let [copy] = &findings("metrics 10.0.0.1:1", "metrics 10.0.0.1:1")[..] else { panic!("not one finding") };
+    assert!(
+        copy.starts_with("1 metrics-address-copied: a and b both have the `metrics` address 10.0.0.1"),
+        "{copy}"
+    );
+    assert_eq!(findings("metrics 10.0.0.1:1", "metrics 10.0.0.2:1"), [""; 0]);
+    for shared in ["0.0.0.0:1", "127.0.0.1:1", "10.0.0.100:1", "10.0.0.1:1 10.0.0.2:1"] {
+        let line = format!("metrics {shared}");
+        assert_eq!(findings(&line, &line), [""; 0], "{line}");
+    }
 }
 
 #[test]

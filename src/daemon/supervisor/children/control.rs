@@ -34,7 +34,7 @@ use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind, sleep_until};
 use crate::daemon::supervisor::history::HistoryStore;
 use crate::daemon::workers::control::EmbeddedServer;
 
@@ -81,6 +81,8 @@ pub(crate) struct ControlProcess {
     connections: Connections,
     bus_commands: BusCommands,
     history: HistoryStore,
+    /// When the VRRP process has stopped its instances in a shutdown.
+    stopped_at: Option<Instant>,
     daemon: DaemonStatus,
     /// The unanswered queries for plans of reloads, each with its number.
     reload_queries: Vec<(u32, oneshot::Sender<ClusterFacts>)>,
@@ -118,6 +120,7 @@ impl ControlProcess {
             connections: Connections::default(),
             bus_commands: BusCommands::default(),
             history,
+            stopped_at: None,
             daemon: DaemonStatus { configured: kernel::now(), ..DaemonStatus::default() },
             bfd_sessions: Vec::new(),
             reload_queries: Vec::new(),
@@ -130,6 +133,10 @@ impl ControlProcess {
         let model = config.model.without_servers();
         self.is_permanent = model.always_needs_control_process();
         self.history.configure(&model.instances, global.control || self.is_permanent);
+        if self.listeners().configure(model) {
+            // It would otherwise fail to accept on the socket that is closed.
+            self.discard_process();
+        }
         self.open_sockets(global);
         let confinement = std::mem::replace(&mut self.process.kind_mut().confinement, config.confinement);
         if self.connections.configure(master_agent(&global.snmp), &global.message_bus)
@@ -144,9 +151,7 @@ impl ControlProcess {
 
     /// Opens the listening sockets that `global` configures, including lost ones, and closes the others.
     pub(crate) fn open_sockets(&mut self, global: &GlobalDefs) {
-        let listeners = self.listeners();
-        let has_changed =
-            if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
+        let has_changed = if global.control { self.listeners().open() } else { self.listeners().close() };
         if has_changed {
             // A process receives its listening sockets only at its start.
             self.discard_process();
@@ -196,6 +201,11 @@ impl ControlProcess {
         self.send(&ToControl::Changes(changes));
     }
 
+    /// Records that the instances have stopped, so that the history does not date that after their drains.
+    pub(super) fn record_instances_stopped(&mut self) {
+        self.stopped_at.get_or_insert_with(kernel::now);
+    }
+
     /// Forwards a message from the checker process, and adds any state changes in it to the history.
     pub(super) fn forward(&mut self, message: &ToControl) {
         if let ToControl::ServerChanges(changes) = message {
@@ -219,9 +229,10 @@ impl ControlProcess {
         self.process.condition()
     }
 
-    /// Returns the health problems of the BFD sessions and of the history file.
+    /// Returns the health problems of the BFD sessions, the history file and the metrics listeners.
     pub(crate) fn problems(&self, now: Instant) -> impl Iterator<Item = Problem> {
-        self.bfd_sessions.iter().filter_map(move |session| session.problem(now)).chain(self.history.problem())
+        let of_sessions = self.bfd_sessions.iter().filter_map(move |session| session.problem(now));
+        of_sessions.chain(self.history.problem()).chain(self.process.kind().listeners.metrics().problem())
     }
 
     /// Answers the request for the health problems that was made at `requested_at`.
@@ -285,6 +296,19 @@ impl ControlProcess {
 
     /// Returns the next event that the supervisor must handle for the control process, such as a request. Cancel-safe.
     pub(super) async fn next(&mut self) -> ControlEvent {
+        loop {
+            let retry_at = self.listeners().metrics().retry_at();
+            tokio::select! {
+                event = self.next_of_process() => return event,
+                () = sleep_until(retry_at) => {}
+            }
+            if self.listeners().open() {
+                self.discard_process();
+            }
+        }
+    }
+
+    async fn next_of_process(&mut self) -> ControlEvent {
         while let Some(embedded) = &mut self.embedded {
             match embedded.next().await {
                 Some(
@@ -369,7 +393,7 @@ impl ControlProcess {
             self.process.kill();
         }
         self.process.disconnect();
-        self.history.stop().await;
+        self.history.stop(self.stopped_at.unwrap_or_else(kernel::now)).await;
     }
 }
 

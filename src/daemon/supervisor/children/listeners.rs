@@ -1,24 +1,21 @@
 //! The listening sockets for status and metrics requests. The supervisor holds them, so they stay open while
 //! no control process runs.
 
-use std::collections::HashSet;
 use std::fs;
 use std::io;
-use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::Socket;
 use tracing::warn;
+use vrrpd_model::config::Model;
 use vrrpd_sys::os::ListenerWatch;
 
+use super::metrics_listeners::MetricsListeners;
 use crate::daemon::process::directory::create_directory;
 use crate::daemon::process::socket_file::SocketFile;
-
-/// Listen backlog of the TCP sockets, in which clients wait for the control process to start.
-const BACKLOG: i32 = 128;
 
 /// The local Unix socket and the TCP sockets for metrics.
 #[derive(Default)]
@@ -27,11 +24,11 @@ pub(crate) struct Listeners {
     path: PathBuf,
     /// The file that leads to `local`.
     file: Option<SocketFile>,
-    remote: Vec<(SocketAddr, OwnedFd)>,
+    /// Whether the last attempt to open `local` has failed, which is logged only once.
+    has_local_failed: bool,
+    metrics: MetricsListeners,
     /// Detects a new client while no control process is accepting connections.
     watcher: Option<ListenerWatch>,
-    /// The listen addresses that could not be opened, remembered so that each failure is logged only once.
-    failed: HashSet<String>,
 }
 
 impl Listeners {
@@ -41,55 +38,51 @@ impl Listeners {
         let mut listeners = Self { file: SocketFile::at(&path), path, ..Self::default() };
         for socket in sockets.into_iter().map(Socket::from) {
             match socket.local_addr().ok().and_then(|address| address.as_socket()) {
-                Some(address) => listeners.remote.push((address, socket.into())),
+                Some(address) => listeners.metrics.adopt(address, socket),
                 None => listeners.local = Some(OwnedFd::from(socket).into()),
             }
         }
         listeners
     }
 
-    /// Opens the Unix status socket and the TCP metrics listeners at `addresses`, and closes listeners at other
-    /// addresses. Returns whether any socket was opened or closed.
-    pub(crate) fn open(&mut self, addresses: &[SocketAddr]) -> bool {
-        let mut changed = self.local.take_if(|_| SocketFile::is_lost(self.file, &self.path)).is_some();
-        if self.local.is_none() {
-            let opened = listen(&self.path);
-            self.local = self.log_failure(&self.path.display().to_string(), opened);
-            self.file = SocketFile::at(&self.path);
-            changed |= self.local.is_some();
-        }
-        let before = self.remote.len();
-        self.remote.retain(|(address, _)| addresses.contains(address));
-        changed |= self.remote.len() != before;
-        for address in addresses {
-            if self.remote.iter().all(|(open, _)| open != address)
-                && let Some(socket) = self.log_failure(&address.to_string(), listen_at(*address))
-            {
-                self.remote.push((*address, socket));
-                changed = true;
-            }
-        }
-        if changed {
-            self.watcher = None;
-        }
-        changed
+    /// Sets the addresses for [`Self::open`]. Returns whether that will close a socket.
+    pub(super) fn configure(&mut self, model: &Model) -> bool {
+        self.metrics.configure(model);
+        self.metrics.has_obsolete()
     }
 
-    fn log_failure<T>(&mut self, address: &str, opened: io::Result<T>) -> Option<T> {
-        if let Err(error) = &opened {
-            if self.failed.insert(address.to_owned()) {
-                warn!("cannot listen for status requests at {address}: {error}");
-            }
-        } else {
-            self.failed.remove(address);
+    /// Opens the sockets that are missing or lost, and closes those that are no longer configured. Returns whether the
+    /// control process must be replaced to receive a socket.
+    pub(super) fn open(&mut self) -> bool {
+        self.watcher = None;
+        let mut has_changed = self.local.take_if(|_| SocketFile::is_lost(self.file, &self.path)).is_some();
+        if self.local.is_none() {
+            self.open_local();
+            has_changed |= self.local.is_some();
         }
-        opened.ok()
+        self.metrics.update() || has_changed
+    }
+
+    fn open_local(&mut self) {
+        let opened = listen(&self.path);
+        if !self.has_local_failed
+            && let Err(error) = &opened
+        {
+            warn!("cannot listen for status requests at {}: {error}", self.path.display());
+        }
+        self.has_local_failed = opened.is_err();
+        self.local = opened.ok();
+        self.file = SocketFile::at(&self.path);
+    }
+
+    pub(super) fn metrics(&self) -> &MetricsListeners {
+        &self.metrics
     }
 
     /// Closes all sockets, and returns whether any was open.
     pub(crate) fn close(&mut self) -> bool {
         let were_open = !self.are_closed();
-        self.remote.clear();
+        self.metrics = MetricsListeners::default();
         self.watcher = None;
         if self.local.take().is_some() {
             // If the file cannot be removed, the next daemon replaces it.
@@ -100,7 +93,7 @@ impl Listeners {
     }
 
     pub(crate) fn are_closed(&self) -> bool {
-        self.local.is_none() && self.remote.is_empty()
+        self.local.is_none() && self.metrics.is_empty()
     }
 
     pub(crate) fn local(&self) -> Option<BorrowedFd<'_>> {
@@ -111,7 +104,7 @@ impl Listeners {
     /// first.
     pub(crate) fn sockets(&mut self) -> Vec<BorrowedFd<'_>> {
         self.watcher = None;
-        self.local().into_iter().chain(self.remote.iter().map(|(_, socket)| socket.as_fd())).collect()
+        self.local().into_iter().chain(self.metrics.sockets()).collect()
     }
 
     /// Waits until a client connects to any of the sockets, without accepting the connection. Cancel-safe.
@@ -135,26 +128,4 @@ fn listen(path: &Path) -> io::Result<UnixListener> {
     listener.set_nonblocking(true)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
     Ok(listener)
-}
-
-fn listen_at(address: SocketAddr) -> io::Result<OwnedFd> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    socket.set_nonblocking(true)?;
-    socket.set_reuse_address(true)?;
-    if address.is_ipv6() {
-        socket.set_only_v6(true)?;
-    }
-    if let Err(error) = socket.bind(&address.into()) {
-        if error.kind() != io::ErrorKind::AddrNotAvailable {
-            return Err(error);
-        }
-        // The address is a VIP, or has not been configured yet.
-        match address {
-            SocketAddr::V4(_) => socket.set_freebind_v4(true)?,
-            SocketAddr::V6(_) => socket.set_freebind_v6(true)?,
-        }
-        socket.bind(&address.into())?;
-    }
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
 }

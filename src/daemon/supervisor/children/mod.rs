@@ -11,6 +11,7 @@ mod checker_config;
 mod connections;
 mod control;
 mod listeners;
+mod metrics_listeners;
 mod needs;
 mod probe_checks;
 mod router;

@@ -229,6 +229,7 @@ impl Children {
                 self.control.record_changes(changes);
                 return Some(ChildrenEvent::StatesChanged);
             }
+            FromVrrp::InstancesStopped => self.control.record_instances_stopped(),
             FromVrrp::Rejections(rejections) => self.control.send(&ToControl::Rejections(rejections)),
             FromVrrp::Instances { batch, .. } => self.control.send(&ToControl::Instances(batch)),
             FromVrrp::CommandResults(_) => {

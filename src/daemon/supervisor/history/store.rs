@@ -171,9 +171,9 @@ impl HistoryStore {
         Some(Problem::new(Code::HistoryUnavailable, ObjectKind::File, &path, since, cause))
     }
 
-    /// Records the daemon's stop, and waits briefly until the file is complete.
-    pub(crate) async fn stop(&mut self) {
-        let stops = self.shared.lock().history.stops(kernel::now());
+    /// Records the daemon's stop `at` that time, and waits briefly until the file is complete.
+    pub(crate) async fn stop(&mut self, at: Instant) {
+        let stops = self.shared.lock().history.stops(at);
         self.shared.lock().is_stopping = true;
         self.add(&stops);
         self.shared.is_stopping.notify_one();

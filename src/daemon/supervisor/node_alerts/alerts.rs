@@ -75,6 +75,9 @@ impl NodeAlerts {
         });
         for condition in &mut round.conditions {
             condition.sentence = visible_within(&condition.sentence, MAX_SENTENCE_LEN);
+            if let Some(remedy) = &mut condition.remedy {
+                *remedy = visible_within(remedy, MAX_SENTENCE_LEN);
+            }
         }
         round.unknown = self.peers.iter().copied().filter(|peer| round.unknown.contains(peer)).collect();
         round.unresolved.retain(|(instance, _)| self.instances.contains_key(instance));
@@ -129,11 +132,15 @@ impl NodeAlerts {
         named.sort_by_key(|(name, _)| self.groups.get(*name));
         let mut first = HashMap::new();
         named.into_iter().map(move |(name, RaisedAlert { condition, since })| {
-            let NodeCondition { kind, sentence, .. } = condition;
+            let NodeCondition { kind, sentence, remedy, .. } = condition;
             // The members may differ from their peers in different settings.
             let group = self.groups.get(name).filter(|_| kind != NodeAlert::ConfigDrift);
             let object = group.map_or(name, |(group, _)| *first.entry((group, kind)).or_insert(name));
-            let problem = Problem::new(kind.problem_code(), ObjectKind::Instance, object, since, sentence);
+            let mut problem =
+                Problem::new(kind.problem_code(), ObjectKind::Instance, object, since, sentence);
+            if let Some(remedy) = remedy {
+                problem = problem.with_remedy(&remedy);
+            }
             problem.affecting([name]).with_provisional_cause()
         })
     }
@@ -174,7 +181,7 @@ mod tests {
 
     fn split_brain(instance: usize, peer: [u8; 4], sentence: &str) -> NodeCondition {
         let (instance, kind) = (identity(instance), NodeAlert::SplitBrain);
-        NodeCondition { instance, kind, peer: Some(peer.into()), sentence: sentence.to_owned() }
+        NodeCondition { instance, kind, peer: Some(peer.into()), sentence: sentence.to_owned(), remedy: None }
     }
 
     /// Returns the alerts of a node with `count` instances after two polls that show `conditions`.

@@ -172,7 +172,8 @@ mod tests {
     fn round(kind: NodeAlert, poll: char) -> PollRound {
         let instance = serde_json::from_str("7").unwrap();
         let peer = IpAddr::from([10, 0, 0, if poll == 'y' { 3 } else { 2 }]);
-        let condition = NodeCondition { instance, kind, peer: Some(peer), sentence: String::new() };
+        let condition =
+            NodeCondition { instance, kind, peer: Some(peer), sentence: String::new(), remedy: None };
         PollRound {
             conditions: if "xy".contains(poll) { vec![condition; 2] } else { Vec::new() },
             unknown: Vec::from_iter((poll == '?').then_some(peer)),

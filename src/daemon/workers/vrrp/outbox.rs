@@ -71,7 +71,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::ReplayStates(_) => 1,
         FromVrrp::Proven(_) => 2,
         FromVrrp::Notices(_) | FromVrrp::QueuedScripts(_) | FromVrrp::EtcdFallback(_) => 3,
-        FromVrrp::Changes(_) => 4,
+        FromVrrp::Changes(_) | FromVrrp::InstancesStopped => 4,
         FromVrrp::Rejections(_) => 5,
         FromVrrp::Interfaces(_) => 6,
         FromVrrp::AdminStates(_) => 7,

@@ -64,6 +64,9 @@ impl Reporter {
             vrrp::Action::Reject(rejection) if engine.model().global.snmp.traps => {
                 self.rejections.push(rejection.clone());
             }
+            vrrp::Action::Notify(notice) if notice.kind == vrrp::NoticeKind::Stopped => {
+                self.queue(FromVrrp::InstancesStopped);
+            }
             _ => {}
         }
 

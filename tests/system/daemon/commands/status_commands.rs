@@ -193,6 +193,29 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
 }
 
 #[test]
+fn commands_show_the_valid_names_and_all_vips_of_a_named_instance() {
+    fails_in_keepalived("commands_show_the_valid_names_and_all_vips_of_a_named_instance", || {
+        let lab = Lab::new(1);
+        let text = configuration(100).replace("10.0.0.100/24", "10.0.0.100/24\n10.0.0.101/24");
+        let node = lab.host(1).start(Program::Subject, &text);
+        lab.wait(LIMIT, "the node holds the VIPs", || node.has_address("10.0.0.101/24"));
+
+        for (arguments, status, expected) in [
+            (&["status", "10.0.0.101"][..], 0, "VIPs of VI_1: 10.0.0.100/24, 10.0.0.101/24"),
+            (&["maintenance", "on"], 2, "or use `--all`"),
+            (&["switchover", "lb2"], 2, "Valid names: VI_1. `--all` selects all instances"),
+        ] {
+            let (code, output) = run_command(&node, arguments);
+            assert!(code == Some(status) && output.contains(expected), "{arguments:?}: {code:?} {output}");
+        }
+
+        assert!(node.stop(LIMIT).success());
+        let (_, output) = run_command(&node, &["status"]);
+        assert!(output.contains("`vrrpd -t` or `journalctl -u vrrpd`"), "{output}");
+    });
+}
+
+#[test]
 fn wait_reports_what_it_waits_for_and_completion_knows_the_instance() {
     fails_in_keepalived("wait_reports_what_it_waits_for_and_completion_knows_the_instance", || {
         let lab = Lab::new(1);

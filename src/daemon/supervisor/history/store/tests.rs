@@ -72,7 +72,7 @@ async fn changes_survive_a_crash_and_an_upgrade_without_duplicates() {
         open(&path, &[InstanceTransition { cause: None, identity: None, ..change(3) }, change(4)]);
     assert_eq!(times(&upgraded), [(1, true), (2, true), (3, false), (4, false)]);
     assert_eq!(upgraded.current_run(), [change(3), change(4)]);
-    upgraded.stop().await;
+    upgraded.stop(kernel::now()).await;
     saved(&upgraded).await;
     let reasons: Vec<_> = open(&path, &[]).snapshot().changes().map(|change| change.reason.code()).collect();
     assert_eq!(reasons, ["fault", "fault", "fault", "fault", "stop"]);

@@ -18,8 +18,7 @@ use crate::harness::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const CLEAN: &str = "\n0 errors, 0 warnings\n";
-const NO_DAEMON: &str =
-    "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
+const NO_DAEMON: &str = "note: vrrpd does not answer on this node, so only the host was checked; if it failed to start, `vrrpd -t` or `journalctl -u vrrpd` shows why";
 const KEEPALIVED_RUNS: &str =
     "note: keepalived is running on this node, so the host and its files were checked for a migration";
 
@@ -88,7 +87,7 @@ fn status_names_keepalived_only_on_the_host_that_runs_it() {
     let lab = Lab::new(2);
     let node = lab.host(1).start(Program::Peer, &Protocol::V3.configuration(1, HIGH, &[]));
     lab.wait(LIMIT, "node 1 is MASTER", || node.has_address(Protocol::V3.vip()));
-    for (number, expected) in [(1, "; keepalived is running instead"), (2, ", or its control socket")] {
+    for (number, expected) in [(1, "; keepalived is running instead"), (2, ". If it failed to start")] {
         let mut status = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
         status.args(["status", "-r"]).arg(node.directory().join("none.pid"));
         let output = lab.host(number).namespace().inside(|| status.output()).unwrap();
