@@ -1,4 +1,4 @@
-"""HTTP clients of the VIP that never retry a request, and the backend server of their downloads."""
+"""HTTP clients of the VIP that never retry a request, and the backend server that answers them."""
 
 import contextlib
 import http.client
@@ -17,11 +17,18 @@ DOWNLOAD_TIME = 8
 DOWNLOAD_INTERVAL = 1
 CHUNK_COUNT = 80
 CHUNK = bytes(range(256)) * 64
+PAGE = b"backend"
 
 
-class DownloadHandler(http.server.BaseHTTPRequestHandler):
+class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
+        if self.path != "/download":
+            self.send_header("Content-Length", str(len(PAGE)))
+            self.end_headers()
+            self.wfile.write(PAGE)
+            return
+
         self.send_header("Content-Length", str(CHUNK_COUNT * len(CHUNK)))
         self.end_headers()
         with contextlib.suppress(ConnectionError):
@@ -33,9 +40,13 @@ class DownloadHandler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 256
+
+
 @contextlib.contextmanager
 def backend():
-    with http.server.ThreadingHTTPServer(BACKEND, DownloadHandler) as server:
+    with Server(BACKEND, Handler) as server:
         threading.Thread(target=server.serve_forever).start()
         try:
             yield
@@ -99,9 +110,9 @@ def run_keep_alive(vip, stop):
 
 
 def requests_during(action, vip):
-    """Runs short requests, downloads and one busy keep-alive connection until `action` returns."""
+    """Runs short requests, downloads and one busy keep-alive connection until `action` returns. Needs `backend`."""
     stop = threading.Event()
-    with backend(), ThreadPoolExecutor() as pool:
+    with ThreadPoolExecutor() as pool:
         downloads = pool.submit(run_downloads, vip, stop)
         keep_alive = pool.submit(run_keep_alive, vip, stop)
         try:

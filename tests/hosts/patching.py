@@ -1,27 +1,22 @@
 """The scenario in which both nodes of an HAProxy pair are rebooted by the procedure in docs/guides/maintenance.md.
 
-The configuration lines and the maintenance commands are read from the manual. HAProxy balances over an application
-on each node, so the new master also connects to the draining one.
+The pair is prepared as the guide of version 1.1.0 describes, without `notify_drain`. HAProxy balances over an
+application on each node, so the new master also connects to the draining one.
 """
 
 import contextlib
-import json
-import textwrap
 import time
 from dataclasses import dataclass, replace
 
-from http_load import BACKEND, DOWNLOAD_TIME, requests_during
-from machine import TIMEOUT, VIP, expect, host, wait_for
-from manual import from_manual
+from balancer import Balancer
+from http_load import BACKEND, DOWNLOAD_TIME, backend, requests_during
+from machine import VIP, expect, host, wait_for
 from pair import VIP6
 from reboot import request
-from systemd_node import ENTER, booted, systemctl
 
-GUIDE = "guides/maintenance.md"
 # In seconds. A control that waits for the time limit uses this one, which is still long enough for a download.
 SHORT_DRAIN = 2 * DOWNLOAD_TIME
 
-# The tutorial's pair, to which the guide refers.
 CONFIGURATION = """
 global_defs {{
     fast_handover
@@ -57,7 +52,7 @@ defaults
     timeout connect 5s
     timeout client 50s
     timeout server 50s
-    {preparation.haproxy_option}
+    option idle-close-on-response
 frontend web
     bind :::80 v4v6
     monitor-uri /health
@@ -115,124 +110,64 @@ IPV6 = Family(vip=VIP6, url_host=f"[{VIP6}]", vip_lines=f"fe80::100/64\n{VIP6}/6
 
 @dataclass
 class Preparation:
-    """The lines that the guide's preparation adds to each node."""
+    """The lines of keepalived.conf that the controls change."""
 
-    keyword: str
-    notify_script: str
-    haproxy_option: str
-    drop_in: str
+    keyword: str = "@vrrpd drain_connections 60"
+    notify_script: str = """notify_backup "/bin/sh -c 'sleep 2; systemctl reload --no-block haproxy'" root"""
 
 
-def read_preparation():
-    return Preparation(
-        keyword=from_manual(GUIDE, r"^ +(@vrrpd drain_connections .*)$"),
-        notify_script=from_manual(GUIDE, r"^ +(notify_backup .*)$"),
-        haproxy_option=from_manual(GUIDE, r"^ +(option .*)$"),
-        drop_in=textwrap.dedent(from_manual("guides/failover.md", r"^( +\[Unit\]\n +After=.*\n)")))
+def create_balancer(node, priority, preparation, family):
+    balancer = Balancer(node, startup="systemctl start application haproxy vrrpd")
+    node.write("/etc/keepalived/keepalived.conf", CONFIGURATION.format(
+        address=node.ipv4.partition("/")[0], priority=priority, family=family, preparation=preparation))
+    node.write("/etc/haproxy/haproxy.cfg", HAPROXY_CONFIGURATION.format(name=node.name, family=family))
+    node.write("/etc/haproxy/application.cfg", APPLICATION_CONFIGURATION.format(name=node.name, backend=BACKEND))
+    node.write("/etc/systemd/system/application.service", APPLICATION_UNIT)
+    node.write("/etc/systemd/system/vrrpd.service.d/override.conf", "[Unit]\nAfter=haproxy.service\n")
+    return balancer
 
 
-class Balancer:
-    """A node that starts HAProxy and vrrpd at every boot. It is powered off when the context ends."""
-
-    def __init__(self, node, priority, preparation, family):
-        self.node = node
-        self.power = contextlib.ExitStack()
-        node.write("/etc/keepalived/keepalived.conf", CONFIGURATION.format(
-            address=node.ipv4.partition("/")[0], priority=priority, family=family, preparation=preparation))
-        node.write("/etc/haproxy/haproxy.cfg",
-                   HAPROXY_CONFIGURATION.format(name=node.name, family=family, preparation=preparation))
-        node.write("/etc/haproxy/application.cfg", APPLICATION_CONFIGURATION.format(name=node.name, backend=BACKEND))
-        node.write("/etc/systemd/system/application.service", APPLICATION_UNIT)
-        node.run("mkdir -p /etc/systemd/system/vrrpd.service.d")
-        node.write("/etc/systemd/system/vrrpd.service.d/override.conf", preparation.drop_in)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.power_off()
-
-    def run(self, command):
-        return self.node.run(f"{ENTER} {command}")
-
-    def status(self):
-        return json.loads(self.run("vrrpd status --json"))
-
-    def problems(self):
-        return [problem["code"] for problem in self.status()["health"]["problems"]]
-
-    def is_drained_backup(self):
-        (instance,) = self.status()["instances"]
-        return instance["state"] == "backup" and "drain" not in instance
-
-    def boot(self):
-        self.node.run(f"ip link set eth0 up; ip address add {self.node.ipv4} dev eth0")
-        self.node.run(f"ip address add {self.node.ipv6} dev eth0 nodad")
-        self.power.enter_context(booted(self.node))
-        systemctl(self.node, "start application haproxy vrrpd")
-
-    def power_off(self):
-        self.power.close()
-        # The network namespace outlives a shutdown, and its sockets must not go on sending.
-        self.node.run("ip link set eth0 down; ip address flush dev eth0")
-
-    def reboot(self):
-        systemctl(self.node, "reboot")
-        self.node.daemons["systemd"].wait(TIMEOUT)
-        self.power_off()
-        self.boot()
-
-    def wait_until_master(self, vip):
-        wait_for(f"{self.node.name} responds at the VIP", lambda: request(vip, "/name").responder == self.node.name)
-
-    def wait_for_problems(self, codes):
-        wait_for(f"the problems of {self.node.name} are {codes}", lambda: self.problems() == codes)
+def wait_until_master(balancer, vip):
+    name = balancer.node.name
+    wait_for(f"{name} responds at the VIP", lambda: request(vip, "/name").responder == name)
 
 
 @contextlib.contextmanager
 def running_pair(nodes, preparation, family):
     """Yields the master and the backup."""
     host("ip neighbour flush dev lan")
-    with Balancer(nodes[0], 150, preparation, family) as master, Balancer(nodes[1], 100, preparation, family) as backup:
+    with (create_balancer(nodes[0], 150, preparation, family) as master,
+          create_balancer(nodes[1], 100, preparation, family) as backup):
         master.boot()
-        master.wait_until_master(family.vip)
+        wait_until_master(master, family.vip)
         backup.boot()
         backup.run("vrrpd wait web verified")
-        master.wait_for_problems([])
+        master.wait_until_healthy()
         yield master, backup
 
 
-def patch(balancer):
-    """Follows the steps of the guide's section "Patching each node"."""
-    balancer.run(from_manual(GUIDE, r"^ +# (vrrpd maintenance on .*)$"))
-    balancer.reboot()
-    balancer.run(from_manual(GUIDE, r"^ +# (vrrpd maintenance off .*)$"))
-
-
 def patch_pair(master, backup, vip):
-    patch(backup)
-    patch(master)
-    master.wait_until_master(vip)
+    backup.patch()
+    master.patch()
+    wait_until_master(master, vip)
     # A connection that the backup kept in the failback could still be reset at the time limit.
-    wait_for("the backup has drained after the failback", backup.is_drained_backup)
+    backup.wait_until_drained_backup()
     # The keep-alive client notices a reset only with its next request.
     time.sleep(1)
 
 
 def count_failures(description, nodes, preparation, family=IPV4):
-    with running_pair(nodes, preparation, family) as (master, backup):
+    with backend(), running_pair(nodes, preparation, family) as (master, backup):
         results = requests_during(lambda: patch_pair(master, backup, family.vip), family.vip)
     print(f"{description}, these requests failed: {results}", flush=True)
     return results.failures()
 
 
 def patching(nodes):
-    for node in nodes:
-        node.run(f"echo {node.name} > /etc/hostname; useradd --system vrrpd")
-    preparation = read_preparation()
+    preparation = Preparation()
 
     for family in (IPV4, IPV6):
-        failures = count_failures(f"with the guide's preparation and the VIP {family.vip}", nodes, preparation, family)
+        failures = count_failures(f"with the VIP {family.vip}", nodes, preparation, family)
         expect("no request fails", failures, {"short": 0, "downloads": 0, "keep_alive": 0})
 
     failures = count_failures("without drain_connections", nodes, replace(preparation, keyword=""))

@@ -1,13 +1,14 @@
 """A pair under the programs that manage a real host's network. Run it through run.sh.
 
 In each scenario exactly one node has the VIPs, routine administration does not move them, and a failover works afterwards.
-The commands for firewalld and Podman are read from the manual. reboot.py and patching.py boot the real systemd.
+The commands for firewalld and Podman are read from the manual. The scenarios of the other files boot the real systemd.
 """
 
 import os
 import re
 from functools import partial
 
+from haproxy_pair import haproxy_pair
 from machine import VIP, expect, host, main, wait_for
 from manual import from_manual
 from node import Node
@@ -15,6 +16,7 @@ from pair import PORT, VIPS, Pair, configuration, responder, start_daemon
 from patching import patching
 from reboot import reboot
 from runner import run_scenarios, select_scenarios
+from tutorial import tutorial
 
 
 def add_addresses(node):
@@ -174,7 +176,7 @@ def podman_vmac(nodes):
 
 SCENARIOS = [networkd_restart, networkd_reconfigure, networkd_keep_configuration, network_manager_reapply,
              network_manager_connection_up, network_manager_reconnect, firewalld, firewalld_vmac, podman, podman_vmac,
-             reboot, patching]
+             reboot, patching, haproxy_pair, tutorial]
 
 
 def test(work, vrrpd):

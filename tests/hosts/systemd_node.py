@@ -4,6 +4,7 @@ Unlike a user-mode Linux guest, a node has nftables for IPv4 and IPv6, and runs 
 """
 
 import contextlib
+import shlex
 import uuid
 
 from machine import REPOSITORY, TIMEOUT
@@ -25,7 +26,8 @@ exec unshare --cgroup sh -ec '
 """
 TARGET = """[Unit]
 Requires=basic.target systemd-journald.service systemd-journald-dev-log.socket
-After=basic.target systemd-journald.service systemd-journald-dev-log.socket
+Wants=multi-user.target
+After=basic.target systemd-journald.service systemd-journald-dev-log.socket multi-user.target
 """
 # The prefix for a command that needs the /run of the booted system.
 ENTER = "nsenter --target $(pgrep --oldest --exact systemd) --mount --pid"
@@ -36,13 +38,22 @@ def systemctl(node, arguments):
     node.run(f"{SYSTEMCTL} {arguments}")
 
 
-@contextlib.contextmanager
+def disable_all_units(node):
+    node.run("rm -rf /etc/systemd/system/*.wants /lib/systemd/system/*.wants")
+
+
 def booted(node):
     """Boots with the packaged vrrpd.service installed, and with none of the root's enabled services."""
     node.copy(REPOSITORY / "packaging/systemd/vrrpd.service", "/etc/systemd/system/vrrpd.service")
+    disable_all_units(node)
+    return running_systemd(node)
+
+
+@contextlib.contextmanager
+def running_systemd(node):
+    """Boots, which starts the enabled units. The end of the context cuts the power."""
     node.write("/etc/systemd/system/test.target", TARGET)
     node.write("/boot.sh", BOOT)
-    node.run("rm -rf /etc/systemd/system/*.wants /lib/systemd/system/*.wants")
     # The network namespace outlives a shutdown, unlike the rules of a real machine.
     node.run("nft flush ruleset")
 
@@ -58,3 +69,39 @@ def booted(node):
         # The cgroups belong to the host, so they would outlive the node.
         node.run(f"find /sys/fs/cgroup/{cgroup} -type d -delete")
         (node.directory / "journal.log").write_text(node.run("journalctl --output short-precise"))
+
+
+class Machine:
+    """A node that can be rebooted. It is powered off when the context ends."""
+
+    def __init__(self, node):
+        self.node = node
+        self.power = contextlib.ExitStack()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.power_off()
+
+    def run(self, command):
+        return self.node.run(f"{ENTER} sh -ec {shlex.quote(command)}")
+
+    def boot(self):
+        self.node.run(f"ip link set eth0 up; ip address add {self.node.ipv4} dev eth0")
+        self.node.run(f"ip address add {self.node.ipv6} dev eth0 nodad")
+        self.power.enter_context(running_systemd(self.node))
+
+    def power_off(self):
+        # The network namespace outlives a shutdown, and its sockets must not go on sending.
+        self.node.run("ip link set eth0 down; ip address flush dev eth0")
+        self.power.close()
+
+    def shut_down(self):
+        """Does what `systemctl reboot` does, but with a signal.
+
+        The shutdown stops all processes for a moment. An `nsenter` that waits for one of them would stay stopped.
+        """
+        self.node.run("pkill --signal RTMIN+5 --oldest --exact systemd")
+        self.node.daemons["systemd"].wait(TIMEOUT)
+        self.power_off()

@@ -305,10 +305,24 @@ fn a_script_is_untracked_only_if_no_node_refers_to_it() {
 }
 
 #[test]
+fn the_haproxy_pair_has_no_warning_and_is_the_configuration_in_the_readme() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let file = root.join("examples/haproxy-pair/keepalived.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let output = vrrpd(&directory, "check --cluster --deny warnings").arg(&file).output().unwrap();
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+
+    let [readme, configuration] =
+        [root.join("README.md"), file].map(|path| fs::read_to_string(path).unwrap());
+    assert!(readme.contains(&configuration));
+}
+
+#[test]
 fn every_shipped_configuration_passes_without_a_message() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let pattern = format!("{}/examples/**/*.conf", glob::Pattern::escape(root.to_str().unwrap()));
     let mut files: Vec<_> = glob::glob(&pattern).unwrap().map(Result::unwrap).collect();
+    files.retain(|file| !file.parent().unwrap().ends_with("vrrpd.service.d"));
     files.push(root.join("keepalived.conf.example"));
     assert!(files.len() >= 10);
     let directory = tempfile::tempdir().unwrap();

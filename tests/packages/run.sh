@@ -443,7 +443,7 @@ test_upgrade() {
 
 # Follows the tutorial with the real package.
 test_tutorial() {
-    PACKAGE=$OUT/vrrpd_$version-1_$arch.deb tests/guest/tutorial.py "$VRRPD" || failed=1
+    PACKAGE=$OUT/vrrpd_$version-1_$arch.deb SCENARIO=tutorial tests/hosts/run.sh "$VRRPD" || failed=1
 }
 
 # Installs, upgrades and removes vrrpd-keepalived while either unit runs.

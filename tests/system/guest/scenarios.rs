@@ -55,9 +55,13 @@ fn snmp_reports_virtual_servers() {
     run(command.args([VRRPD, "snmp.sh"]));
 }
 
+/// The kernel of user-mode Linux cannot drain, so the nodes are containers on an overlay of this host's root.
 #[test]
 fn the_tutorial_works_on_two_hosts_with_systemd() {
-    run(launcher("tutorial.py").arg(VRRPD));
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let mut command = Command::new("/usr/bin/python3");
+    command.arg("-B").arg(tests.join("hosts/scenarios.py")).arg(VRRPD);
+    run(command.env("PYTHONPATH", tests.join("guest")).env("ROOTFS", "/").env("SCENARIO", "tutorial"));
 }
 
 #[test]
