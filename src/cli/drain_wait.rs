@@ -5,10 +5,11 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use vrrpd_control::api::{DrainRole, Instance};
+use vrrpd_control::api::{DrainRole, Instance, Node, Problem};
 use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::text::describe_drain;
 use vrrpd_model::text::visible;
+use vrrpd_proto::health::Code;
 
 use super::stream::Stream;
 
@@ -40,8 +41,9 @@ pub(super) fn wait(
     let mut last_line: Option<Instant> = None;
     let mut ending = Ending::default();
     loop {
-        match instances(socket, names) {
-            Ok(mut draining) => {
+        match status(socket, names) {
+            Ok(node) => {
+                let mut draining = node.instances;
                 print(&ending.new_warnings(&draining));
                 draining
                     .retain(|one| one.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining));
@@ -50,6 +52,9 @@ pub(super) fn wait(
                 }
 
                 ending.record(&draining);
+                if let Some(health) = &node.health {
+                    print(&ending.new_script_failures(&health.problems));
+                }
                 last_status = Instant::now();
                 if shows_progress
                     && last_line.is_none_or(|at| at.elapsed() >= interval)
@@ -78,6 +83,8 @@ struct Ending {
     drained: HashSet<String>,
     /// The instances whose warning has been printed.
     warned: HashSet<String>,
+    /// The failures of notify scripts that have been printed.
+    script_failures: HashSet<String>,
     /// The connections that each instance had in the last second of its drain.
     left_at_limit: HashMap<String, u64>,
 }
@@ -99,6 +106,18 @@ impl Ending {
         lines
     }
 
+    /// Returns a line for each failed notify script that has not been printed yet. The operator can still do the work of
+    /// `notify_drain` by hand, and the problem ends with the next state change.
+    fn new_script_failures(&mut self, problems: &[Problem]) -> String {
+        let mut lines = String::new();
+        for problem in problems.iter().filter(|problem| problem.code.known() == Some(Code::NotifyFailed)) {
+            if self.script_failures.insert(problem.cause.clone()) {
+                lines += &format!("{}\n", visible(&problem.cause));
+            }
+        }
+        lines
+    }
+
     fn record(&mut self, draining: &[Instance]) {
         for instance in draining {
             self.drained.insert(instance.name.clone());
@@ -115,19 +134,19 @@ impl Ending {
             0 if !self.warned.is_subset(&self.drained) => None,
             0 => Some("The drain has ended.\n".to_owned()),
             left => Some(format!(
-                "The drain has reached its time limit; TCP connections that were still open: {left}\n"
+                "The drain has reached its time limit; TCP connections that were still open: {left}. They have been reset.\n"
             )),
         }
     }
 }
 
-fn instances(socket: &Path, names: &[String]) -> Result<Vec<Instance>, StatusUnavailable> {
+fn status(socket: &Path, names: &[String]) -> Result<Node, StatusUnavailable> {
     let unavailable = |error: ClientError| StatusUnavailable(error.to_string());
     let node = client::status(socket, names).map_err(unavailable)?.value;
-    if let Some(error) = node.error {
+    if let Some(error) = &node.error {
         return Err(StatusUnavailable(error.to_string()));
     }
-    Ok(node.instances)
+    Ok(node)
 }
 
 /// Returns `None` while no instance is known to have a connection.

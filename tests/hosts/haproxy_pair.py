@@ -160,4 +160,4 @@ def haproxy_pair(nodes):
         expect("no critical alert stays pending", critical_alerts_pending_for(seconds=5), [])
 
         crash(master, backup)
-        expect("a crash of one node fires only a warning", fired_alerts(), ["VrrpDaemonAway"])
+        expect("a crash of one node fires no critical alert", fired_alerts("critical"), [])

@@ -24,9 +24,9 @@ def alert_names(expression):
     return sorted({labels["alertname"] for labels in query(expression)})
 
 
-def fired_alerts():
+def fired_alerts(severity=".*"):
     """Returns the alerts that have fired at any time."""
-    return alert_names('max_over_time(ALERTS{alertstate="firing"}[1h])')
+    return alert_names(f'max_over_time(ALERTS{{alertstate="firing",severity=~"{severity}"}}[1h])')
 
 
 def critical_alerts_pending_for(seconds):

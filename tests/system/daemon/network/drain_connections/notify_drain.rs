@@ -70,6 +70,15 @@ fn it_runs_once_in_each_drain_and_not_again_after_an_upgrade() {
 }
 
 #[test]
+fn maintenance_prints_a_failure_of_the_script() {
+    let failing = "@vrrpd notify_drain /bin/false root";
+    let pair = Pair::start(Protocol::V3, &["@vrrpd drain_connections 6", failing]);
+    let _connection = pair.connect(0);
+    let output = command(&pair.nodes[0], &["maintenance", "on", "--all"]);
+    assert!(output.matches("/bin/false").count() == 1 && output.contains("have been reset"), "{output}");
+}
+
+#[test]
 fn a_script_that_hangs_delays_neither_another_script_nor_the_stop() {
     let runs = Runs::new();
     let lines = runs.script("notify_master", "master", "")
