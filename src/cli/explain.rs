@@ -1,7 +1,7 @@
 //! `vrrpd explain`: lists and explains the codes of configuration checks, of health problems and of `vrrpd doctor`.
 
 use clap::builder::Styles;
-use vrrpd_config::lint;
+use vrrpd_config::lint::{self, failover};
 use vrrpd_model::text::nearest;
 use vrrpd_proto::doctor;
 use vrrpd_proto::health::Code;
@@ -64,18 +64,41 @@ pub(super) fn list(terminal: Terminal) -> String {
         }
         text.push('\n');
     }
-    text + &wrap("Run `vrrpd explain CODE` for details.", 0, width)
+    let advice = "Run `vrrpd explain CODE` for details, or `vrrpd explain failover` for the codes of `--deny failover`.";
+    text + &wrap(advice, 0, width)
 }
 
-/// Explains one code of any kind.
+/// Lists the members of the group `failover` with their titles.
+fn list_failover_group(terminal: Terminal) -> String {
+    let width = terminal.width.unwrap_or(usize::MAX);
+    let column = failover::MEMBERS.iter().map(|code| code.len()).max().unwrap_or(0);
+    let introduction = "`vrrpd check --deny failover` fails for these warnings, which predict that clients lose service, \
+                        at once or in a failover:";
+
+    let mut text = wrap(introduction, 0, width);
+    for member in failover::MEMBERS.iter().filter_map(|code| lint::find(code)) {
+        let code = terminal.paint(Styles::styled().get_literal(), &format!("{:column$}", member.code));
+        text += &wrap(&format!("  {code}  {}", member.title), column + 4, width);
+    }
+    text
+}
+
+/// Explains one code of any kind, or the group `failover`.
 pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownCode> {
     let prose = |text: &str| -> String {
         text.lines().map(|line| wrap(line, 0, terminal.width.unwrap_or(usize::MAX))).collect()
     };
     let heading = |title| prose(&terminal.paint(Styles::styled().get_literal(), &format!("{code}: {title}")));
+    if code == failover::GROUP {
+        return Ok(list_failover_group(terminal));
+    }
     if let Some(lint) = lint::find(code) {
         let example = format!("{}\n", lint.example);
-        return Ok([heading(lint.title), prose(lint.why), example, prose(lint.remedy)].join("\n"));
+        let mut paragraphs = vec![heading(lint.title), prose(lint.why), example, prose(lint.remedy)];
+        if failover::contains(code) {
+            paragraphs.push(prose("`vrrpd check --deny failover` fails for this warning."));
+        }
+        return Ok(paragraphs.join("\n"));
     }
     if let Some(problem) = Code::from_name(code) {
         let severity = problem.severity().as_str();
@@ -90,6 +113,6 @@ pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownC
             [heading(finding.title()), prose(finding.explanation()), prose(finding.remedy())].join("\n")
         );
     }
-    let similar = nearest(code, all_codes().map(|(code, _)| code));
+    let similar = nearest(code, all_codes().map(|(code, _)| code).chain([failover::GROUP]));
     Err(UnknownCode { code: code.to_owned(), similar })
 }

@@ -108,8 +108,8 @@ pub(super) struct Flags {
     /// With --check-config: also check the files against each other
     #[arg(help_heading = MODES, long)]
     pub(super) cluster: bool,
-    /// With --check-config: exit with status 5 if a problem with this code is found; `warnings` matches every warning
-    /// except include-without-match
+    /// With --check-config: exit with status 5 if a problem with this code is found; `failover` matches the warnings
+    /// that predict an outage, and `warnings` every warning except include-without-match
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) deny: Vec<OsString>,
     /// With --check-config: suppress the warnings and errors with this code, unless they prevent the start

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use vrrpd_config::lint::failover;
 use vrrpd_config::{Problem, Severity, lint};
 use vrrpd_model::text::{nearest, visible};
 
@@ -34,19 +35,26 @@ impl LintPolicy {
     pub(super) fn new(allowed: &[OsString], denied: &[OsString]) -> Result<Self, UnknownCode> {
         Ok(Self {
             allowed: parse_codes("--allow", allowed, &[])?,
-            denied: parse_codes("--deny", denied, &[WARNINGS])?,
+            denied: parse_codes("--deny", denied, &[WARNINGS, failover::GROUP])?,
         })
     }
 
     pub(super) fn allows(&self, problem: &Problem) -> bool {
-        self.allowed.iter().any(|code| code == problem.code)
+        self.allowed.iter().any(|code| lint::selects(code, problem.code))
     }
 
     /// Whether a problem that is not suppressed fails the check: an error, or a denied warning.
     pub(super) fn fails(&self, problem: &Problem) -> bool {
-        let denies =
-            |code: &String| code == problem.code || (code == WARNINGS && problem.code != EMPTY_INCLUDE);
-        problem.severity == Severity::Error || self.denied.iter().any(denies)
+        problem.severity == Severity::Error || self.denied.iter().any(|denied| denies(denied, problem.code))
+    }
+}
+
+/// Whether an argument of `--deny` matches a warning with `code`.
+fn denies(argument: &str, code: &str) -> bool {
+    match argument {
+        WARNINGS => code != EMPTY_INCLUDE,
+        failover::GROUP => failover::contains(code),
+        _ => lint::selects(argument, code),
     }
 }
 

@@ -53,6 +53,7 @@ pub(crate) struct Defined {
     pub(crate) reported_script_lines: FxHashSet<String>,
     /// The `bfd_instance` blocks by name, including invalid ones that will not be in the model.
     pub(crate) bfd_instances: FxHashMap<String, BfdProperties>,
+    pub(crate) bfd_positions: FxHashMap<String, Position>,
     pub(crate) track_groups: FxHashMap<String, Position>,
     /// Interfaces that are in a `garp_group`.
     pub(crate) grouped_interfaces: FxHashMap<IfName, Position>,
@@ -96,6 +97,18 @@ pub(crate) struct BfdProperties {
     pub(crate) for_vrrp: bool,
     /// Whether a `BFD_CHECK` may refer to this BFD session.
     pub(crate) for_checkers: bool,
+}
+
+impl Defined {
+    /// Returns where the block with the keyword `kind` and this name is defined, if other blocks can refer to it.
+    pub(crate) fn position_of(&self, kind: &'static str, name: &str) -> Option<Position> {
+        match kind {
+            "bfd_instance" => self.bfd_positions.get(name),
+            "track_group" => self.track_groups.get(name),
+            _ => self.check_names.get(&(kind, name.to_owned())),
+        }
+        .copied()
+    }
 }
 
 impl Context<'_> {

@@ -36,6 +36,8 @@ impl Impact {
             | ProblemKind::RedefinedCheck { .. }
             | ProblemKind::Redundant { .. }
             | ProblemKind::Remark { .. }
+            | ProblemKind::BrokenCommand { .. }
+            | ProblemKind::LookalikeInCommand { .. }
             | ProblemKind::Doubtful { .. }
             | ProblemKind::Deprecated { .. }
             | ProblemKind::NoNamespace { .. }

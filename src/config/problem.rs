@@ -208,6 +208,21 @@ impl Problems {
         }
     }
 
+    /// Refines each reference to an undefined block that follows it. `definition` gets the block's kind and name.
+    pub(super) fn find_later_definitions(
+        &mut self,
+        definition: impl Fn(&'static str, &str) -> Option<Position>,
+    ) {
+        for found in &mut self.found {
+            if let ProblemKind::Undefined { kind, name, .. } = &found.kind
+                && let Some(position) = definition(kind, name).filter(|position| *position > found.position)
+            {
+                found.kind = ProblemKind::DefinedLater { kind, name: name.clone() };
+                found.related = Some((position, "defined here"));
+            }
+        }
+    }
+
     /// Adds the problems that another stage of reading the configuration has collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();

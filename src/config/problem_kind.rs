@@ -281,6 +281,16 @@ pub enum ProblemKind {
         /// The defined name that is closest to the undefined one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
+    /// Like [`Self::Undefined`], if the block is defined later in the configuration.
+    #[error(
+        "{kind} `{name}` is not defined before this line, but further down; move its block above this one"
+    )]
+    DefinedLater {
+        /// The kind of block.
+        kind: &'static str,
+        /// The name of the block.
+        name: String,
+    },
     /// A keyword's value is changed or ignored.
     #[error("`{keyword}` {what}")]
     Adjusted {
@@ -296,6 +306,20 @@ pub enum ProblemKind {
         /// The ignored keyword.
         keyword: &'static str,
         /// Message text that explains which setting is ignored and why.
+        what: String,
+    },
+    /// The command of a health check does not test what its author meant, because it lacks quotes or a shell.
+    #[error("`{keyword}` {what}")]
+    BrokenCommand {
+        /// The keyword that has the command.
+        keyword: &'static str,
+        /// What is wrong with the command, and how to correct it.
+        what: String,
+    },
+    /// The command of a health check has a character that only looks like a space, a quote or a hyphen.
+    #[error("{what}")]
+    LookalikeInCommand {
+        /// Names the character, and how to correct it.
         what: String,
     },
     /// A warning that does not make `-t` fail, because keepalived at most logs it.
@@ -484,6 +508,8 @@ impl ProblemKind {
             | Self::CutValue { .. }
             | Self::NamesKeepalived { .. }
             | Self::RedefinedCheck { .. }
+            | Self::BrokenCommand { .. }
+            | Self::LookalikeInCommand { .. }
             | Self::Remark { .. } => Consequence::Noted,
             Self::LineTooLong { .. }
             | Self::TooManyLines { .. }
@@ -544,6 +570,7 @@ impl ProblemKind {
             | Self::Redefined { .. }
             | Self::ListedTwice { .. }
             | Self::Undefined { .. }
+            | Self::DefinedLater { .. }
             | Self::Adjusted { .. }
             | Self::SyncGroup { .. }
             | Self::ClientProbe { .. }

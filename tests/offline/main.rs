@@ -6,4 +6,5 @@ mod check_config;
 mod command_line;
 mod deprecated_names;
 mod docs;
+mod failover_group;
 mod tidy;

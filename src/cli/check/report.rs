@@ -124,10 +124,21 @@ impl Report {
             return stream.print(&self.describe_failure(), status);
         }
         if is_terminal && status == Exit::Success {
-            stream.print(&self.describe_success(), status)
-        } else {
-            status
+            status = stream.print(&self.describe_success(), status);
         }
+        match self.describe_predicted_outages() {
+            Some(line) => stream.print(&line, status),
+            None => status,
+        }
+    }
+
+    /// Returns the last line of a check that has passed, if `--deny failover` would have failed it.
+    fn describe_predicted_outages(&self) -> Option<String> {
+        let number = self.problems().filter(|problem| lint::failover::contains(problem.code)).count();
+        (number > 0).then(|| {
+            let warnings = count(number, "warning");
+            format!("Clients can lose service because of {warnings}; add `--deny failover` to make the check fail\n")
+        })
     }
 
     fn describe_failure(&self) -> String {

@@ -8,6 +8,9 @@ use crate::cli::explain::{all_codes, configuration_codes, doctor_codes};
 use crate::cli::info::SIGNAL_NAMES;
 use crate::cli::{MessageFormat, ProgramName, definition};
 
+const FAILOVER_GROUP: (&str, &str) =
+    (vrrpd_config::lint::failover::GROUP, "The warnings that predict an outage");
+
 pub(super) fn subcommands() -> Vec<Candidate> {
     let about = |command: &Command| command.get_about().map(ToString::to_string).unwrap_or_default();
     let root = definition(ProgramName::Vrrpd);
@@ -59,10 +62,12 @@ pub(super) fn of(
         }
         (_, "topic") => subcommands(),
         ("doctor", "allow" | "explain") => doctor_codes().map(titled).collect(),
-        (_, "code" | "explain") => all_codes().map(titled).collect(),
+        (_, "code" | "explain") => all_codes().chain([FAILOVER_GROUP]).map(titled).collect(),
         (_, "allow") => configuration_codes().map(titled).collect(),
         ("reload", "deny") => to_candidates(["warnings"], "Every warning of the plan"),
-        (_, "deny") => configuration_codes().chain([("warnings", "Every warning")]).map(titled).collect(),
+        (_, "deny") => {
+            configuration_codes().chain([FAILOVER_GROUP, ("warnings", "Every warning")]).map(titled).collect()
+        }
         (_, "signum") => to_candidates(SIGNAL_NAMES, ""),
         (_, "list_keywords") => to_candidates(["json"], ""),
         (_, "message_format") => {

@@ -36,8 +36,8 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
     let codes: BTreeSet<&str> = problems.iter().map(|problem| problem.code).collect();
     let rule = |code: &&str| match lint::find(code) {
         Some(lint) => json!({
-            "id": code, "shortDescription": {"text": lint.title}, "fullDescription": {"text": lint.why},
-            "help": {"text": lint.remedy},
+            "id": code, "shortDescription": sarif_message(lint.title), "fullDescription": sarif_message(lint.why),
+            "help": sarif_message(lint.remedy),
         }),
         None => json!({"id": code}),
     };
@@ -47,7 +47,7 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
             location["region"] = json!({"startLine": problem.line, "startColumn": problem.column});
         }
         json!({
-            "ruleId": problem.code, "level": problem.severity.to_string(), "message": {"text": text(problem)},
+            "ruleId": problem.code, "level": problem.severity.to_string(), "message": sarif_message(&text(problem)),
             "locations": [{"physicalLocation": location}],
         })
     };
@@ -63,6 +63,11 @@ pub(super) fn sarif(problems: &[Problem]) -> String {
         }],
     });
     pretty(&document)
+}
+
+/// Returns a SARIF message object. A single brace would begin a placeholder (SARIF 2.1.0, section 3.11.5).
+fn sarif_message(text: &str) -> Value {
+    json!({"text": text.replace('{', "{{").replace('}', "}}")})
 }
 
 /// Percent-encodes a path as a URI reference (RFC 3986).
@@ -154,5 +159,10 @@ mod tests {
             serde_json::from_str(&render_problems(&problems, MessageFormat::GitLab, false)).unwrap();
         assert_eq!(gitlab[1]["location"]["lines"]["begin"], 3);
         assert_ne!(gitlab[0]["fingerprint"], gitlab[1]["fingerprint"]);
+    }
+
+    #[test]
+    fn sarif_messages_double_their_braces() {
+        assert_eq!(sarif_message("a `{` without `}`"), json!({"text": "a `{{` without `}}`"}));
     }
 }

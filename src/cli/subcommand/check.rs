@@ -17,8 +17,8 @@ pub(in crate::cli) struct CheckArgs {
     /// lines. A single FILE is compared as all the nodes that it names
     #[arg(long, requires = "files")]
     cluster: bool,
-    /// Exit with status 5 if a problem with this code is found; `warnings` matches every warning
-    /// except include-without-match
+    /// Exit with status 5 if a problem with this code is found; `failover` matches the warnings that predict an
+    /// outage, and `warnings` every warning except include-without-match
     #[arg(long, value_name = "CODE")]
     deny: Vec<OsString>,
     /// Suppress the warnings and errors with this code, unless they prevent the start

@@ -46,6 +46,7 @@ pub fn examples(name: &str) -> &'static [&'static str] {
         ],
         "check" => &[
             "vrrpd check keepalived.conf",
+            "vrrpd check --cluster --deny failover lb1.conf lb2.conf",
             "vrrpd check --deny warnings --allow short-interval keepalived.conf",
             "vrrpd check --root files files/etc/keepalived/keepalived.conf",
             "vrrpd check --cluster lb1/keepalived.conf lb2/keepalived.conf",

@@ -102,6 +102,7 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
     let mut block = BfdDraft::default();
     BFD_INSTANCE.parse(statement, &mut block, context);
     context.defined.bfd_instances.insert(name.to_string(), block.properties());
+    context.defined.bfd_positions.insert(name.to_string(), name.position);
     let interface = block.interface.take();
     let Some(made) = block.finish(name.to_string(), name.position, context) else { return };
     let is_twin = |known: &&BfdInstance| {

@@ -10,11 +10,12 @@ use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::IfName;
 
 use super::number::{decimal, integer, leading_integer};
-use super::script::{command, find_shell_syntax, looks_like_argument};
+use super::script::{command, command_line, find_shell_syntax, looks_like_argument};
 use crate::context::Context;
 use crate::draft::Located;
 use crate::impact::Impact;
 use crate::problem_kind::ProblemKind;
+use crate::source::lookalike_in_command;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
 
@@ -280,17 +281,19 @@ impl<'l, 'c> Line<'l, 'c> {
                         double quotes";
             self.warn(rest.position, what);
         }
-        self.warn_of_shell_syntax();
+        self.examine_command();
         Ok(Some(Located::new(made, rest.position)))
     }
 
-    /// Warns about shell syntax in a script's command line, which is run without a shell. Returns whether the
-    /// text can only be meant as shell syntax.
-    pub(super) fn warn_of_shell_syntax(&mut self) -> bool {
+    /// Warns about shell syntax and lookalike characters in the command line of a script that is no health check.
+    fn examine_command(&mut self) {
         let rest = &self.statement.rest;
-        let Some(syntax) = find_shell_syntax(rest) else { return false };
-        self.warn(rest.position, syntax.warning());
-        syntax.sure
+        if let Some(syntax) = find_shell_syntax(rest) {
+            self.warn(rest.position, syntax.warning());
+        }
+        if let Some(found) = command_line(rest).as_deref().and_then(lookalike_in_command) {
+            self.report(rest.position, ProblemKind::Lookalike { what: found.what });
+        }
     }
 
     /// Whether a weight is followed by `reverse`.

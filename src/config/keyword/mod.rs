@@ -6,6 +6,7 @@
 mod address;
 mod auth_hmac;
 mod bfd_instance;
+mod check_command;
 mod cut_value;
 mod encap;
 mod fence;

@@ -144,6 +144,7 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
             ROOT.statement(&statement, &mut draft, &mut seen, context);
         }
     }
+    context.problems.find_later_definitions(|kind, name| context.defined.position_of(kind, name));
     draft
 }
 

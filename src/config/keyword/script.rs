@@ -22,7 +22,12 @@ pub(crate) fn command(rest: &str) -> Result<Option<Command>, OpenQuote> {
 
 /// Finds shell syntax in the command of `SCRIPT [USER [GROUP]]`, which no shell interprets.
 pub(super) fn find_shell_syntax(rest: &str) -> Option<ShellSyntax> {
-    shell_syntax(split(rest, false).ok()?.first()?)
+    shell_syntax(&command_line(rest)?)
+}
+
+/// Returns `SCRIPT` of `SCRIPT [USER [GROUP]]`, without its enclosing quotes.
+pub(super) fn command_line(rest: &str) -> Option<String> {
+    split(rest, false).ok()?.into_iter().next()
 }
 
 /// Splits text into words, interpreting C escape sequences.

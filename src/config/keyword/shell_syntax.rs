@@ -11,6 +11,11 @@ pub(super) struct ShellSyntax {
 }
 
 impl ShellSyntax {
+    /// Whether a command needs a shell for this operator to produce the exit status that its author meant.
+    pub(super) fn changes_result(&self) -> bool {
+        self.sure && !matches!(self.found.as_str(), "<" | ">" | "&")
+    }
+
     pub(super) fn warning(&self) -> String {
         let found = if self.found == "`" { "a backquote".to_owned() } else { format!("`{}`", self.found) };
         let instead = "move the command into a script, or use `/bin/sh -c '...'`";

@@ -249,12 +249,9 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
         other => {
             draft.state = Some(Located::new(InitialState::Backup, word.position));
             let (want, found) = ("MASTER or BACKUP".to_owned(), other.to_owned());
-            // The priorities decide the election, whichever of these the author meant.
-            let is_state =
-                ["MASTER", "BACKUP", "SLAVE", "EQUAL"].iter().any(|name| other.eq_ignore_ascii_case(name));
-            let impact = if is_state { Impact::Tolerable } else { Impact::Harmful };
             let problem = ProblemKind::Expected { want, found, instead: "BACKUP is used" };
-            line.report_with(impact, word.position, problem);
+            // The priorities decide the election, whichever state the author meant.
+            line.report_with(Impact::Tolerable, word.position, problem);
         }
     }
     Ok(())

@@ -8,8 +8,8 @@ use vrrpd_model::units::Weight;
 
 use super::line::{I32, Line, LineResult, Rejected, expected, number};
 use super::number::integer;
-use super::probe;
 use super::table::{Keyword, Table};
+use super::{check_command, probe};
 use crate::context::Context;
 use crate::draft::Seen;
 use crate::source::KEEPALIVED_MAX_LINE;
@@ -154,21 +154,14 @@ impl ScriptDraft {
     }
 }
 
-/// Parses the `script` keyword. The command line is one word, so arguments outside its quotes are dropped.
+/// Parses the `script` keyword.
 fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let Some(made) = line.command()? else {
         line.warn(line.position(), "needs a command; the line is ignored");
         return Ok(());
     };
-    let dropped = line.arguments().get(1).filter(|_| made.account.is_some());
-    if let Some(word) = dropped {
-        line.warn(
-            word.position,
-            "takes one argument and ignores the rest; put a command with arguments in double quotes",
-        );
-    }
+    draft.has_shell_syntax = check_command::examine(line);
     let file = line.first()?.strip_prefix('<').map(str::trim);
-    draft.has_shell_syntax = file.is_none() && line.warn_of_shell_syntax();
     draft.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.test = Some(match file {
         Some(path) => Test::Readable(path.to_owned()),

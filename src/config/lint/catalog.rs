@@ -466,6 +466,13 @@ pub static ALL: &[Lint] = &[
               lowers the TTL by one.",
     },
     Lint {
+        code: "unchecked-real-server",
+        title: "a real server has no health check, although others have",
+        why: "The real server keeps its share of the connections when it fails.",
+        example: "real_server 10.0.0.1 80 { TCP_CHECK { ... } }\nreal_server 10.0.0.2 80 { weight 1 }",
+        remedy: "Give the real server the same health check as the others.",
+    },
+    Lint {
         code: "untracked-check",
         title: "no instance tracks a `vrrp_script`",
         why: "The script never runs, so the VIP stays on a node whose service has failed.",
@@ -480,6 +487,14 @@ pub static ALL: &[Lint] = &[
         example: "HTTP_GET { url { path / regex \"a(b\" } }",
         remedy: "Correct the pattern at the position that the message gives. Escape literal parentheses, brackets and \
               dots with `\\`.",
+    },
+    Lint {
+        code: "url-without-slash",
+        title: "the `path` of an HTTP check does not start with `/`",
+        why: "The path is sent as it is written. Most web servers answer such a request with status 400, so every real \
+              server with this check is removed.",
+        example: "url { path health }",
+        remedy: "Start the path with `/`.",
     },
     Lint {
         code: "version-differs",

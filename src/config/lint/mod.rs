@@ -6,6 +6,7 @@ mod catalog;
 mod client_probes;
 mod cluster;
 mod drains;
+pub mod failover;
 mod finding;
 mod instances;
 mod nodes;
@@ -41,6 +42,16 @@ pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
 /// Looks up the documentation of a lint code or a problem code.
 pub fn find(code: &str) -> Option<&'static Lint> {
     all().find(|lint| lint.code == code)
+}
+
+/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`. A code that was split off
+/// another is also selected by that one, with which version 1.1.0 reports its problems.
+pub fn selects(selector: &str, code: &str) -> bool {
+    selector == code
+        || matches!(
+            (selector, code),
+            ("remark", "broken-command") | ("odd-character", "odd-character-in-command")
+        )
 }
 
 /// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.

@@ -28,6 +28,14 @@ pub static READING: &[Lint] = &[
         remedy: "Use one of the values that the message lists. `vrrpd.conf(5)` has the syntax of every keyword.",
     },
     Lint {
+        code: "broken-command",
+        title: "a health check's command lacks quotes or a shell",
+        why: "Arguments outside the quotes are dropped, and no shell interprets `|` or `&&`. The check then always fails, \
+              so that no node holds the VIP, or always passes. `remark` also selects this code.",
+        example: "vrrp_script web { script /usr/bin/pgrep nginx }",
+        remedy: "Put the whole command in double quotes. If it needs a shell, write `\"/bin/sh -c '...'\"`.",
+    },
+    Lint {
         code: "cut-value",
         title: "a comment starts inside a value",
         why: "Outside double quotes, `!` and `#` start a comment even in the middle of a word. The agent or etcd \
@@ -209,6 +217,14 @@ pub static READING: &[Lint] = &[
               states how the character is interpreted.",
         example: "vrrp_instance web {\n    interface\u{a0}eth0\n    virtual_router_id 51\n    virtual_ipaddress { 10.0.0.100/24 }\n}",
         remedy: "Replace it with the ASCII character.",
+    },
+    Lint {
+        code: "odd-character-in-command",
+        title: "a health check's command has a character that resembles an ASCII character",
+        why: "The program receives a no-break space, a dash or a typographic quote as part of an argument. The check then \
+              always fails or always passes. `odd-character` also selects this code.",
+        example: "vrrp_script web { script \"/usr/bin/killall \u{2013}0 haproxy\" }     # an en dash",
+        remedy: "Type the command again, instead of pasting it.",
     },
     Lint {
         code: "probe",

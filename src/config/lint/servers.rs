@@ -1,4 +1,4 @@
-//! Lints for virtual servers that are unreachable, or whose health checks detect a failure too slowly.
+//! Lints for virtual servers that are unreachable, or whose health checks are missing, wrong or too slow.
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -47,6 +47,20 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("checks-from-vip", "virtual_server", text);
         }
+        if let Some(real) = server.real_servers.iter().find(|real| has_relative_path(real)) {
+            let text = format!(
+                "a `path` in the health check of {} does not start with `/`, so most web servers reject the request",
+                real.address
+            );
+            add("url-without-slash", "real_server", text);
+        }
+        if let Some(real) = unchecked_among_checked(server) {
+            let text = format!(
+                "real server {} has no health check, unlike the others, so it keeps receiving connections when it fails",
+                real.address
+            );
+            add("unchecked-real-server", "real_server", text);
+        }
         let slow = server.real_servers.iter().find_map(|real| {
             let (timeout, pause) = slowest(server, real)?;
             (timeout > pause).then_some((real, timeout, pause))
@@ -76,6 +90,22 @@ fn source_of_checks(server: &VirtualServer, preferred: &HashMap<IpAddr, Prefix>)
             && connections.any(|connection| connection.source.is_none())
     };
     server.real_servers.iter().any(is_affected).then_some(vip)
+}
+
+/// A request may also have a whole URL or `*` as its target.
+fn has_relative_path(real: &RealServer) -> bool {
+    let is_relative = |path: &str| !path.starts_with('/') && !path.contains("://") && path != "*";
+    real.checkers
+        .iter()
+        .any(|checker| matches!(checker, Checker::Http(check) if check.urls.iter().any(|url| is_relative(&url.path))))
+}
+
+/// Returns a real server that receives connections without a health check, if another one has a check.
+fn unchecked_among_checked(server: &VirtualServer) -> Option<&RealServer> {
+    let is_unchecked =
+        |real: &&RealServer| real.checkers.is_empty() && real.weight.unwrap_or(server.weight) > 0;
+    let unchecked = server.real_servers.iter().find(is_unchecked)?;
+    server.real_servers.iter().any(|real| !real.checkers.is_empty()).then_some(unchecked)
 }
 
 /// Reports a group that has more addresses than a virtual server can use.

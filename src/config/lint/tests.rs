@@ -141,7 +141,19 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         let text = server("fd00::100", "delay_loop 6").replace("10.0.1.1", "fd00::11").replace("NAT", kind);
         text.replace("10.0.0.100/24", &format!("fe80::100/64\n fd00::100{vip}"))
     };
+    let with_real_servers = |blocks: String| {
+        format!("virtual_server 10.0.0.100 80 {{\n lb_algo rr\n lb_kind NAT\n protocol TCP\n{blocks}}}\n")
+    };
+    let checked =
+        |path| format!("real_server 10.1.0.1 80 {{\n HTTP_GET {{\n url {{\n path {path}\n }}\n }}\n}}\n");
+    let with_path = |path| with_real_servers(checked(path));
+    let with_unchecked_server = |weight| {
+        with_real_servers(format!("{}real_server 10.1.0.2 80 {{\n weight {weight}\n}}\n", checked("/")))
+    };
     let cases = [
+        ("url-without-slash", with_path("health"), with_path("/health")),
+        ("url-without-slash", with_path("health"), with_path("http://example.org/health")),
+        ("unchecked-real-server", with_unchecked_server(1), with_unchecked_server(0)),
         ("checks-from-vip", ipv6_server("DR", "/64"), ipv6_server("DR", "/64 preferred_lft 0")),
         ("checks-from-vip", ipv6_server("TUN", "/64"), ipv6_server("NAT", "/64")),
         (

@@ -116,11 +116,73 @@ impl Scanner {
 
     fn note(&mut self, at: usize, character: char, name: &str, what: &str) {
         if self.found.iter().all(|known| known.character != character) {
-            let number = match byte_of(character) {
-                Some(byte) => format!("byte 0x{byte:02X}"),
-                None => format!("U+{:04X}", u32::from(character)),
-            };
-            self.found.push(Lookalike { at, character, what: format!("{name} ({number}) {what}") });
+            self.found.push(Lookalike {
+                at,
+                character,
+                what: format!("{name} ({}) {what}", number(character)),
+            });
+        }
+    }
+}
+
+fn number(character: char) -> String {
+    match byte_of(character) {
+        Some(byte) => format!("byte 0x{byte:02X}"),
+        None => format!("U+{:04X}", u32::from(character)),
+    }
+}
+
+/// A lookalike character in a command line, where [`replace`] changes nothing.
+pub(crate) struct CommandLookalike {
+    /// The warning text.
+    pub(crate) what: String,
+    /// Whether the character is between the quotes of an argument, which may be a text that needs it.
+    pub(crate) may_be_data: bool,
+}
+
+/// Finds a character that looks like a space, like the hyphen of an option, or like a quote at the start of a word. One
+/// outside the quotes of an argument is preferred.
+pub(crate) fn lookalike_in_command(command: &str) -> Option<CommandLookalike> {
+    let mut first_in_quotes = None;
+    let mut open_quote = None;
+    let mut before = ' ';
+    for character in command.chars() {
+        if open_quote == Some(character) {
+            open_quote = None;
+        } else if open_quote.is_none() && matches!(character, '"' | '\'') {
+            open_quote = Some(character);
+        } else if let Some(Imitation { name, replacement }) = Imitation::of(before, character) {
+            let what =
+                format!("the command has {name} ({}); replace it with {replacement}", number(character));
+            if open_quote.is_none() {
+                return Some(CommandLookalike { what, may_be_data: false });
+            }
+            first_in_quotes.get_or_insert(CommandLookalike { what, may_be_data: true });
+        }
+        before = character;
+    }
+    first_in_quotes
+}
+
+/// A character of a command line that resembles an ASCII character.
+struct Imitation {
+    name: &'static str,
+    replacement: &'static str,
+}
+
+impl Imitation {
+    fn of(before: char, character: char) -> Option<Self> {
+        let is_dash = matches!(character, '\u{2010}'..='\u{2015}' | '\u{2212}')
+            || matches!(byte_of(character), Some(0x96 | 0x97));
+        // Some scripts write their words with joiners and other spaces.
+        if let Some(name) = blank(character).filter(|_| before.is_ascii()) {
+            Some(Self { name, replacement: "an ASCII space" })
+        } else if is_dash && matches!(before, ' ' | '-') {
+            Some(Self { name: "a typographic dash", replacement: "`-` or `--`" })
+        } else if is_quote(character) && before == ' ' {
+            Some(Self { name: "a typographic quote", replacement: "an ASCII quote" })
+        } else {
+            None
         }
     }
 }

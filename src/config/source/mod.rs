@@ -34,6 +34,7 @@ pub use self::file_source::FileSource;
 pub use self::format::format;
 pub(super) use self::include::Strictness;
 pub(super) use self::limits::KEEPALIVED_MAX_LINE;
+pub(super) use self::lookalike::lookalike_in_command;
 pub(super) use self::reader::read;
 pub(super) use self::sources::RecordingDisk;
 pub use self::sources::Sources;

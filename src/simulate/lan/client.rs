@@ -22,6 +22,10 @@ pub enum RequestOutcome {
     NoHolder,
     /// A host holds the VIP, but the neighbor cache or the switch does not lead to it.
     Misdirected,
+    /// The requests reach a host that drops the packets to the VIP, because it is not in accept mode.
+    Dropped {
+        host: usize,
+    },
     /// The requests reach a host on which a check of the service fails.
     CheckFails {
         host: usize,

@@ -100,7 +100,7 @@ impl RequestPath<'_> {
                 continue;
             }
             if client.neighbor().is_some_and(|neighbor| self.leads_to(neighbor, number)) {
-                outcome = self.outcome_on(number, client);
+                outcome = self.outcome_on(number, vip, client);
             } else if outcome == RequestOutcome::NoHolder {
                 outcome = RequestOutcome::Misdirected;
             }
@@ -116,7 +116,10 @@ impl RequestPath<'_> {
     }
 
     /// Returns the outcome of a request that reaches a holder of the VIP.
-    fn outcome_on(&self, host: usize, client: &Client) -> RequestOutcome {
+    fn outcome_on(&self, host: usize, vip: IpAddr, client: &Client) -> RequestOutcome {
+        if self.hosts[host].blocked().contains(&vip) {
+            return RequestOutcome::Dropped { host };
+        }
         for check in client.checks() {
             if !self.scripts.check_passes(self.hosts, host, check) {
                 return RequestOutcome::CheckFails { host, check: check.clone() };

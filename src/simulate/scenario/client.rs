@@ -14,6 +14,8 @@ use crate::lan::{Client, RequestOutcome, START_TIME};
 pub(super) struct ClientReport {
     pub(super) outages: Vec<Outage>,
     pub(super) first_answer: Option<Time>,
+    /// Whether a holder of the VIP has dropped requests before the first answer.
+    was_dropped: bool,
 }
 
 /// A period in which a client got no answer for one reason.
@@ -30,6 +32,7 @@ pub(super) struct Outage {
 pub(super) enum OutageCause {
     NoHolder,
     Misdirected,
+    Dropped { node: String },
     CheckFails { node: String, check: String },
     NoResource { node: String },
 }
@@ -49,7 +52,7 @@ impl ClientReport {
                 Some(cause) if report.first_answer.is_some() => {
                     report.outages.push(Outage { from, to, cause: cause.clone() });
                 }
-                Some(_) => {}
+                Some(cause) => report.was_dropped |= matches!(cause, OutageCause::Dropped { .. }),
             }
         }
         report
@@ -66,6 +69,11 @@ impl ClientReport {
         match (self.unanswered(), self.first_answer) {
             (Some(total), Some(first)) => {
                 format!("was unanswered for {total} in total after its first answer at {first}")
+            }
+            _ if self.was_dropped => {
+                "was never answered, because `vrrp_strict` or `no_accept` drops its requests; \
+                                      for a router's VIP, use `--expect 'unserved<DURATION'`"
+                    .to_owned()
             }
             _ => "was never answered".to_owned(),
         }
@@ -93,6 +101,7 @@ impl OutageCause {
             RequestOutcome::Answered => None,
             RequestOutcome::NoHolder => Some(Self::NoHolder),
             RequestOutcome::Misdirected => Some(Self::Misdirected),
+            RequestOutcome::Dropped { host } => Some(Self::Dropped { node: nodes[*host].clone() }),
             RequestOutcome::CheckFails { host, check } => {
                 Some(Self::CheckFails { node: nodes[*host].clone(), check: check.clone() })
             }
@@ -106,6 +115,9 @@ impl fmt::Display for OutageCause {
         match self {
             Self::NoHolder => f.write_str("no node holds the VIP"),
             Self::Misdirected => f.write_str("the requests do not reach a node that holds the VIP"),
+            Self::Dropped { node } => {
+                write!(f, "the requests reach {node}, where `vrrp_strict` or `no_accept` drops them")
+            }
             Self::CheckFails { node, check } => {
                 write!(f, "the requests reach {node}, where check {check} fails")
             }

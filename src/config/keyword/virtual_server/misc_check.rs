@@ -7,6 +7,7 @@ use vrrpd_model::config::{Account, Command};
 
 use super::checker::Draft;
 use crate::context::Context;
+use crate::keyword::check_command;
 use crate::keyword::line::{Line, LineResult};
 use crate::keyword::table::{Keyword, Table};
 use crate::source::KEEPALIVED_MAX_LINE;
@@ -54,10 +55,10 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// Parses `misc_path`. The command is one word, so unquoted arguments are dropped.
+/// Parses `misc_path`.
 fn path(draft: &mut Draft<MiscDraft>, line: &mut Line<'_, '_>) -> LineResult {
     let made = line.command()?;
-    line.warn_of_shell_syntax();
+    check_command::examine(line);
     draft.check.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.check.command = made;
     Ok(())

@@ -61,12 +61,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             d.remember("ha_suspend", at);
         }),
         Row::number("weight", "<1-2147483647>", 1..=I32, |d, n| d.server.weight = n),
-        Row::words("quorum", "<1-4294967295>", |d, l| {
-            d.server.quorum = 1;
-            d.remember(l.keyword, l.position());
-            d.server.quorum = l.number(1, U32)?;
-            Ok(())
-        }),
+        Row::words("quorum", "<1-4294967295>", quorum),
         Row::words("hysteresis", "<0-4294967295>", |d, l| {
             d.remember(l.keyword, l.position());
             d.server.hysteresis = l.number(0, U32)?;
@@ -196,6 +191,17 @@ fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag
         line.adjusted(line.position(), format!("must follow `lb_algo {own}` and is ignored"));
     } else if let Some(flag) = draft.server.scheduler_flags.get_mut(flag).filter(|_| named == Some(own)) {
         *flag = true;
+    }
+    Ok(())
+}
+
+fn quorum(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
+    draft.server.quorum = 1;
+    draft.remember(line.keyword, line.position());
+    match line.number(1, U32) {
+        // With the default of 1, any real server that is up receives connections, as the author meant.
+        Err(rejected) if &**line.first()? == "0" => line.tolerate(rejected),
+        quorum => draft.server.quorum = quorum?,
     }
     Ok(())
 }

@@ -117,10 +117,16 @@ impl<W: Observer> Lan<W> {
             vrrp::Action::RemoveAddresses(list) => self.remove_addresses(host, list),
             vrrp::Action::AddRouting(list) => self.hosts[host].add_routing(list),
             vrrp::Action::RemoveRouting(list) => self.hosts[host].remove_routing(list),
-            vrrp::Action::BlockPackets(list) => self.hosts[host].blocked.extend(list.iter().map(ip)),
+            vrrp::Action::BlockPackets(list) => {
+                for vip in list.iter().map(ip) {
+                    self.hosts[host].blocked.insert(vip);
+                    self.clients.invalidate(vip);
+                }
+            }
             vrrp::Action::UnblockPackets(list) => {
-                for vip in list.iter() {
-                    self.hosts[host].blocked.remove(&ip(vip));
+                for vip in list.iter().map(ip) {
+                    self.hosts[host].blocked.remove(&vip);
+                    self.clients.invalidate(vip);
                 }
             }
             vrrp::Action::Notify(notice) | vrrp::Action::NotifyScripts(notice) => self.notify(host, notice),

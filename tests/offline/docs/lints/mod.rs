@@ -1,6 +1,6 @@
 //! Generates `docs/reference/lints.md` from `template.md` and the lint catalog.
 
-use vrrpd_config::lint::{ALL, Lint, READING};
+use vrrpd_config::lint::{ALL, Lint, READING, failover};
 
 use crate::docs::markdown::capitalized;
 
@@ -11,9 +11,10 @@ pub(crate) fn page() -> String {
 
 /// Returns a table of the codes and their summaries.
 fn section(lints: &[Lint]) -> String {
-    let mut table = "| Code | Meaning |\n|--|--|".to_owned();
+    let mut table = "| Code | Meaning | `--deny failover` |\n|--|--|--|".to_owned();
     for Lint { code, title, .. } in lints {
-        table += &format!("\n| `{code}` | {} |", capitalized(title));
+        let mark = if failover::contains(code) { " Fails" } else { "" };
+        table += &format!("\n| `{code}` | {} |{mark} |", capitalized(title));
     }
     table
 }

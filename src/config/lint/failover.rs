@@ -1,0 +1,56 @@
+//! The group of codes that `--deny failover` denies.
+
+/// The name of the group in `--deny` and `vrrpd explain`.
+pub const GROUP: &str = "failover";
+
+/// The warnings that predict that clients lose service, at once or in a failover. Sorted.
+///
+/// A warning that working sites often have, such as `checks-differ` or `subnet-out-of-reach`, is no member. Neither is
+/// a code that is an error whenever it predicts an outage.
+pub const MEMBERS: &[&str] = &[
+    "address-twice",
+    "broken-command",
+    "checks-from-vip",
+    "drain-with-role",
+    "fencing-differs",
+    "groups-differ",
+    "lease-differs",
+    "network-address",
+    "nopreempt-with-weight",
+    "number-shared",
+    "odd-character-in-command",
+    "probe-of-own-vip",
+    "routes-differ",
+    "rules-differ",
+    "server-group-too-large",
+    "servers-differ",
+    "services-differ",
+    "services-with-preemption",
+    "short-prefix",
+    "strict-drops-packets",
+    "unchecked-real-server",
+    "untracked-check",
+    "unusable-regex",
+    "url-without-slash",
+    "vip-is-source",
+    "virtual-server-without-address",
+    "weight-too-small",
+];
+
+/// Whether `code` belongs to the group.
+pub fn contains(code: &str) -> bool {
+    MEMBERS.contains(&code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_members_are_sorted_codes() {
+        assert!(MEMBERS.is_sorted());
+        for code in MEMBERS {
+            assert!(crate::lint::find(code).is_some(), "{code}");
+        }
+    }
+}
