@@ -25,7 +25,7 @@ use vrrpd_sys::os::SharedWords;
 
 use super::host_id::host_id;
 use super::state_records::{
-    CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
+    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
     LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN,
     SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word, name_hash, read_whole,
     session_word, state_word,
@@ -128,6 +128,8 @@ pub(crate) struct Layout<'a> {
     pub(crate) groups: &'a [(InstanceId, &'a str)],
     /// The instances and sync groups that have notify scripts.
     pub(crate) scripts: &'a [InstanceId],
+    /// The instances with `auth_type AH`.
+    pub(crate) with_ah: &'a [InstanceId],
     pub(crate) sessions: &'a [String],
     pub(crate) services: &'a [String],
     /// The names of the `vrrp_takeover` blocks with a lease.
@@ -148,6 +150,8 @@ pub(crate) struct StateWriter {
     groups: FxHashMap<InstanceId, usize>,
     /// Offset of the notify script records of each instance and sync group.
     scripts: FxHashMap<InstanceId, usize>,
+    /// Offset of the AH sequence number record of each instance that has one.
+    ah_sequences: FxHashMap<InstanceId, usize>,
     /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
     /// Offset of the record of each check with probes.
@@ -172,6 +176,7 @@ impl StateWriter {
             instances: FxHashMap::default(),
             groups: FxHashMap::default(),
             scripts: FxHashMap::default(),
+            ah_sequences: FxHashMap::default(),
             sessions: FxHashMap::default(),
             checks: FxHashMap::default(),
             services: FxHashMap::default(),
@@ -192,7 +197,7 @@ impl StateWriter {
     ///
     /// The file system is full. A replacement process then finds no records.
     pub(crate) fn arrange(&mut self, layout: Layout<'_>) -> io::Result<()> {
-        let Layout { instances, groups, scripts, sessions, services, leases, left, checks } = layout;
+        let Layout { instances, groups, scripts, with_ah, sessions, services, leases, left, checks } = layout;
         let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
@@ -203,6 +208,7 @@ impl StateWriter {
             .drain()
             .map(|(id, offset)| (id, self.words[offset].load(Ordering::Acquire)))
             .collect();
+        self.ah_sequences.clear();
         self.sessions.clear();
         self.checks.clear();
         self.services.clear();
@@ -213,6 +219,7 @@ impl StateWriter {
             + groups.len()
             + 1
             + MAX_SCRIPTS * scripts.len()
+            + with_ah.len()
             + checks.len()
             + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
@@ -274,13 +281,25 @@ impl StateWriter {
             }
         }
         for id in scripts {
-            let key = self.offset_of(*id).map_or(0, |owner| self.words[owner].load(Ordering::Acquire));
+            let key = self.key_of(*id);
             let saved = previous.scripts.get(old_keys.get(id).unwrap_or(&key));
             self.scripts.insert(*id, offset);
             offset = self.write_scripts(offset, key, saved.map_or(&[], Vec::as_slice));
         }
+        for id in with_ah {
+            let key = self.key_of(*id);
+            let sequence = previous.ah_sequences.get(&key).copied().unwrap_or(0);
+            self.ah_sequences.insert(*id, offset);
+            self.write(offset + 2, &[AH_SEQUENCE]);
+            offset = self.write(offset, &[key, sequence.into(), AH_SEQUENCE]);
+        }
         self.write(COUNT, &[count as u64]);
         Ok(())
+    }
+
+    /// Returns the hash by which the records identify an instance or sync group.
+    fn key_of(&self, id: InstanceId) -> u64 {
+        self.offset_of(id).map_or(0, |offset| self.words[offset].load(Ordering::Acquire))
     }
 
     /// Stores `values` in the mapped state file in order, starting at word `offset`. Returns the offset after them.
@@ -381,6 +400,11 @@ impl StateWriter {
     #[inline]
     pub(crate) fn record_advert(&self, id: InstanceId, now: Instant) {
         self.store(self.instances.get(&id), 1, now.as_nanos());
+    }
+
+    /// Records the AH sequence number of an instance's latest advert.
+    pub(crate) fn record_ah_sequence(&self, id: InstanceId, sequence: u32) {
+        self.store(self.ah_sequences.get(&id), 1, sequence.into());
     }
 
     /// Records the state of an instance or sync group, and whether the notify scripts for that state have yet to start.

@@ -15,7 +15,7 @@ use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::{Instant, stable_hash};
 use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::track::{ProbeKey, SavedCheck};
-use vrrpd_proto::vrrp::{ResumeState, State};
+use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 
 use super::host_id::host_id;
 use crate::daemon::process::procfs::ProcessId;
@@ -65,6 +65,9 @@ pub(crate) const GROUP: u64 = 72;
 pub(crate) const NOTIFY_SCRIPT: u64 = 76;
 /// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started. Versions up to 0.9.0 ignore it.
 const OVERTAKEN_SCRIPT: u64 = 77;
+/// Record type of an instance with `auth_type AH`. The record holds its key hash, and the last sequence number that it
+/// has sent or 0. Versions up to 1.1.0 ignore it.
+pub(crate) const AH_SEQUENCE: u64 = 78;
 /// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
 /// MASTER, FAULT, BACKUP and MASTER.
 pub(crate) const MAX_SCRIPTS: usize = 8;
@@ -113,6 +116,8 @@ pub(crate) struct Records {
     pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
     /// Whether the writer has saved `groups` and `scripts`.
     pub(crate) has_notifications: bool,
+    /// The last AH sequence number that each instance has sent.
+    pub(crate) ah_sequences: FxHashMap<u64, u32>,
     /// Whether each BFD session is up.
     pub(crate) sessions: FxHashMap<u64, bool>,
     pub(crate) checks: FxHashMap<ProbeKey, SavedCheck>,
@@ -151,6 +156,9 @@ impl Records {
                     let process = ProcessId::from_word(process);
                     let script = SavedScript { process, is_overtaken: kind == OVERTAKEN_SCRIPT };
                     records.scripts.entry(key).or_default().push(script);
+                }
+                [key, sequence, AH_SEQUENCE] => {
+                    records.ah_sequences.extend(u32::try_from(sequence).ok().map(|sequence| (key, sequence)));
                 }
                 [key, _, SESSION_DOWN] => drop(records.sessions.insert(key, false)),
                 [key, _, SESSION_UP] => drop(records.sessions.insert(key, true)),
@@ -206,13 +214,18 @@ impl Records {
         // Only masters resume, so any other group starts again and is notified again.
         let mut groups = self.groups.clone();
         groups.retain(|_, group| group.state == State::Master && !past.is_empty());
-        let (sessions, checks, services) = Default::default();
-        Self { instances, groups, sessions, checks, services, ..self.clone() }
+        let (ah_sequences, sessions, checks, services) = Default::default();
+        Self { instances, groups, ah_sequences, sessions, checks, services, ..self.clone() }
     }
 
     /// Returns the saved state of the VRRP instance with this key.
     pub(crate) fn instance(&self, key: &InstanceKey) -> Option<&Record> {
         self.instances.get(&build_hash(key))
+    }
+
+    /// Returns what a new daemon needs so that peers do not reject the adverts of this instance as replays.
+    pub(crate) fn replay_state(&self, key: &InstanceKey) -> ReplayState {
+        ReplayState::after_sequence(self.ah_sequences.get(&build_hash(key)).copied().unwrap_or(0))
     }
 
     /// Whether the VRRP process that wrote these records has a `vrrp_takeover` block, and so may take long to

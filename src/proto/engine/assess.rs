@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{RoleChecks, Route, Rule, Transport, VirtualAddress, VrrpInstance};
-use vrrpd_model::units::{IfIndex, IfName, Priority, Weight};
+use vrrpd_model::units::{IfIndex, IfName, Priority, Weight, is_link_local};
 
 use super::index::Index;
 use super::tracking::{Tracking, Tracks};
@@ -77,6 +77,8 @@ pub(super) struct HostView<'a> {
     pub(super) kept_source: Option<IpAddr>,
     /// Whether a network manager has removed the configured source address, and has not added it again in time.
     pub(super) has_lost_source: bool,
+    /// Whether a network manager has just removed the configured source address, and is expected to add it again.
+    pub(super) is_source_returning: bool,
 }
 
 /// Returns an instance's priority, faults and advert interface, before its sync group, `vrrp_takeover` block
@@ -337,9 +339,28 @@ fn source(settings: &VrrpInstance, link: Option<&Link>, host: &HostView<'_>) -> 
         Some(source) if settings.track_source => host.interfaces.holding(source).map(|_| source),
         // Adverts could still be sent, but the routes to clients have disappeared with the interface's last address.
         Some(source) if host.has_lost_source && link.is_some() => of_interface().map(|_| source),
+        Some(source) if link.is_some_and(|link| awaits_address(settings, source, link, host)) => None,
         Some(source) => Some(source),
         None => of_interface(),
     }
+}
+
+/// Whether a unicast instance has neither its `source` address nor any other on its interface, as before a DHCP lease
+/// arrives. It could not receive adverts or reach clients.
+fn awaits_address(settings: &VrrpInstance, source: IpAddr, link: &Link, host: &HostView<'_>) -> bool {
+    if !lacks_unicast_source(settings, host.interfaces) || host.is_source_returning {
+        return false;
+    }
+    let is_own = |address: IpAddr| {
+        address.is_ipv4() == source.is_ipv4() && !is_link_local(address) && !host.index.is_vip(address)
+    };
+    !host.interfaces.addresses_on(link.index).any(|(address, _)| is_own(address))
+}
+
+/// Whether the instance has a `unicast_src_ip` that is on no interface.
+pub(super) fn lacks_unicast_source(settings: &VrrpInstance, interfaces: &Interfaces) -> bool {
+    matches!(settings.transport, Transport::Unicast(_))
+        && settings.source.is_some_and(|source| interfaces.holding(source).is_none())
 }
 
 /// Returns the VIPs, routes and rules that an instance would hold on the existing interfaces.

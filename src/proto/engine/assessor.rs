@@ -105,6 +105,9 @@ impl<'a> Assessor<'a> {
             has_lost_source: self.model.instances[slot]
                 .source
                 .is_some_and(|source| self.host.reconfiguration().has_lost_source(source)),
+            is_source_returning: self.model.instances[slot]
+                .source
+                .is_some_and(|source| self.host.reconfiguration().keeps_source(source)),
         }
     }
 

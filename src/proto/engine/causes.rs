@@ -113,6 +113,10 @@ impl Causes {
             Reason::Services if of.instance.election().reported_state() == State::Master => {
                 "the services are running again".into()
             }
+            Reason::Stalled => {
+                let seconds = of.instance.election().stall_length().as_secs_f64();
+                format!("this host or vrrpd was paused, and sent no advert for {seconds:.1} s").into()
+            }
             Reason::Services => describe_service_stop(of),
             Reason::Lease => match of.takeover.and_then(TakeoverEntry::etcd_error) {
                 Some((_, error)) => format!("the etcd lease could not be renewed: {error}").into(),
@@ -124,8 +128,7 @@ impl Causes {
             | Reason::Preempted(..)
             | Reason::Release(_)
             | Reason::Group
-            | Reason::AddressRemoved
-            | Reason::Stalled => Redacted::default(),
+            | Reason::AddressRemoved => Redacted::default(),
         }
     }
 }

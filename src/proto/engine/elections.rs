@@ -882,6 +882,9 @@ impl Elections {
                 self.instances[slot].mark_from_reload();
                 self.start_instance(slot, None, cx);
             }
+            ReloadStep::NotifyGroups if cx.model.global.fifo_states_on_reload => {
+                self.groups.notify_all_or_repeat(&self.instances, cx.out);
+            }
             ReloadStep::NotifyGroups => self.notify_all_groups(cx.out),
             ReloadStep::RemoveInterface(interface) => cx.out.push(Action::RemoveInterface(interface)),
         }

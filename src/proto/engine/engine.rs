@@ -643,6 +643,7 @@ impl Engine {
                 self.host.reconfiguration_mut().update_activation(interface, has_own_address);
             }
             self.on_interface_change(now, name, out);
+            self.reassess_all(now, self.index.with_source(address).to_vec(), out);
         } else if self.is_running() {
             self.host.ensure_own_interfaces_on(now, name, out);
             self.reassess_all(now, self.index.tracking_source().to_vec(), out);

@@ -217,6 +217,18 @@ impl SyncGroups {
         out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(instances)));
     }
 
+    /// Like [`Self::notify_all`], and repeats the state of the other groups on the notify FIFOs
+    /// (`fifo_write_vrrp_states_on_reload`).
+    pub(super) fn notify_all_or_repeat(&mut self, instances: &Instances, out: &mut Vec<Action>) {
+        for group in &mut self.groups {
+            if let Some(change) = group.notify_change(instances) {
+                out.push(change);
+            } else if let Some(state) = group.notified {
+                out.push(group.notification(NoticeKind::Kept(state)));
+            }
+        }
+    }
+
     /// Emits the initial notification of every sync group. Groups in BACKUP are notified before their
     /// members, so their actions are inserted into `out` at index `first`.
     pub(super) fn notify_start(&mut self, first: usize, instances: &Instances, out: &mut Vec<Action>) {

@@ -16,6 +16,8 @@ pub(super) struct Index {
     by_interface: FxHashMap<IfName, Vec<Slot>>,
     /// The instances with `track_src_ip`, which an address on any interface may affect.
     tracking_source: Vec<Slot>,
+    /// The instances with each configured source address, which may appear on any interface.
+    by_source: FxHashMap<IpAddr, Vec<Slot>>,
     /// Maps each VIP to one instance that has it.
     vips: FxHashMap<IpAddr, Slot>,
     /// The addresses of virtual servers.
@@ -53,6 +55,9 @@ impl Index {
                 None => drop(self.by_interface.insert(name.clone(), vec![slot])),
             }
         }
+        if let Some(source) = settings.source {
+            self.by_source.entry(source).or_default().push(slot);
+        }
         if settings.track_source {
             self.tracking_source.push(slot);
         }
@@ -89,6 +94,10 @@ impl Index {
     /// Returns the instances with `track_src_ip`.
     pub(super) fn tracking_source(&self) -> &[Slot] {
         &self.tracking_source
+    }
+
+    pub(super) fn with_source(&self, address: IpAddr) -> &[Slot] {
+        self.by_source.get(&address).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn is_vip(&self, address: IpAddr) -> bool {

@@ -1,6 +1,7 @@
 //! Builds the adverts of one instance (RFC 9568 §7.2), validates and authenticates received ones (§7.1), and counts both.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{OldChecksum, Transport, VrrpInstance};
@@ -21,6 +22,9 @@ use crate::packet::{
     RequiredAuthentication, Requirements, format_addresses,
 };
 
+/// How long after it was sent an advert may return to this node.
+const MAX_REFLECTION_DELAY: Duration = Duration::from_millis(50);
+
 /// A decoded advert, or `None` if its sender is not acceptable.
 pub(super) type Decoded<'a> = Result<Option<ReceivedAdvert<'a>>, DecodeError>;
 
@@ -31,6 +35,8 @@ pub(super) struct AdvertCodec {
     authenticator: Authenticator,
     /// The IPv4 identification field of the last advert.
     id: u16,
+    /// When the last advert was sent.
+    sent_at: Option<Instant>,
     counters: CompactCounters,
 }
 
@@ -40,6 +46,7 @@ impl AdvertCodec {
             addresses: addresses_to_advertise(settings),
             authenticator: Authenticator::new(settings),
             id: 0,
+            sent_at: None,
             counters: CompactCounters::default(),
         }
     }
@@ -79,6 +86,7 @@ impl AdvertCodec {
         let Some(path) = &election.conditions().path else { return };
 
         self.id = self.id.checked_add(1).unwrap_or(1);
+        self.sent_at = Some(now);
         self.counters.sent += 1;
         if priority == WirePriority::Release {
             self.counters.rare().release_sent += 1;
@@ -117,6 +125,15 @@ impl AdvertCodec {
         }
 
         self.save_replay_state(now, election, out);
+    }
+
+    /// Whether a packet is this instance's last advert, which some virtual switches return to its sender. Only its time
+    /// tells it from the advert of a clone with the same address. Of two such nodes, at least one sees the other.
+    pub(super) fn is_reflected(&self, now: Instant, election: &Election, datagram: &Datagram<'_>) -> bool {
+        let Some(sent_at) = self.sent_at else { return false };
+        let limit = MAX_REFLECTION_DELAY.min(election.settings().advert_interval.duration() / 3);
+        election.source() == Some(datagram.source)
+            && now.since(sent_at).saturating_sub(datagram.waited) < limit
     }
 
     /// Saves the replay-protection state if a save is due. A restarted VRRP process tolerates a slightly

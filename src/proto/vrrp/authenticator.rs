@@ -39,6 +39,13 @@ pub struct ReplayState {
     marks: Vec<(IpAddr, Stamp)>,
 }
 
+impl ReplayState {
+    /// Returns the state of an instance whose last advert had this AH sequence number; 0 if that is not known.
+    pub fn after_sequence(sequence: u32) -> Self {
+        Self { sent_at_most: sequence, last_at_least: sequence, ..Self::default() }
+    }
+}
+
 /// Authenticates the adverts of one instance, and detects replayed ones.
 #[derive(Clone, Debug)]
 pub(super) struct Authenticator {
@@ -263,9 +270,8 @@ impl Kind {
 }
 
 impl Header {
-    /// Returns the initial AH sequence number: the Unix time in seconds. That exceeds any number that an
-    /// earlier run of the daemon reached, so peers do not reject the adverts as replays. keepalived starts at
-    /// 1.
+    /// Returns the initial AH sequence number: the Unix time in seconds. After any pause, that exceeds the
+    /// numbers of an earlier run of the daemon, so peers do not reject the adverts as replays. keepalived starts at 1.
     fn initial_sequence(&self, unix: Duration, is_clock_known: bool) -> u32 {
         let seconds = u32::try_from(unix.as_secs()).unwrap_or(0);
         if self.is_fresh && is_clock_known { seconds } else { 0 }

@@ -73,6 +73,8 @@ pub struct Election {
     master: Option<Peer>,
     /// The priority of the last master, however long ago it advertised.
     last_master: Option<Priority>,
+    /// For how long the instance sent no advert in its last stall.
+    stall_length: Duration,
     /// End of `vrrp_startup_delay`.
     quiet_until: Instant,
     /// Whether the instance has left INIT before, in this or a previous VRRP process.
@@ -109,6 +111,7 @@ impl Election {
             master_interval: settings.advert_interval,
             master: None,
             last_master: None,
+            stall_length: Duration::ZERO,
             quiet_until,
             has_run: false,
             grouped: false,
@@ -614,6 +617,8 @@ impl Election {
         let was_offered = self.handover().is_some_and(Handover::is_offer);
         let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
             self.switchover_role.reason(Some(peer.into()))
+        } else if matches!(&self.phase, Phase::Master(master) if master.listening) {
+            Reason::Stalled
         } else {
             Reason::HigherPriority(peer.address, peer.priority)
         };
@@ -951,6 +956,7 @@ impl Election {
                 silent_ms = master.since_last_advert(now).as_millis(),
                 "this node was stalled, so another node may have become MASTER"
             );
+            self.stall_length = master.since_last_advert(now);
             master.listening = true;
             master.next_advert = now + time;
         }
@@ -962,6 +968,11 @@ impl Election {
     pub fn is_stalled(&self, now: Instant) -> bool {
         let Phase::Master(master) = &self.phase else { return false };
         master.listening || master.since_last_advert(now) > stall_threshold(&self.settings)
+    }
+
+    /// Returns for how long the instance sent no advert in its last stall.
+    pub fn stall_length(&self) -> Duration {
+        self.stall_length
     }
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
@@ -1003,6 +1014,7 @@ impl Election {
                 silent_ms = silent.as_millis(),
                 "this node was stalled for so long that a peer has taken over; returning to BACKUP"
             );
+            self.stall_length = silent;
             out.apply(self, Effect::RemoveVips);
             self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
         }

@@ -402,7 +402,7 @@ impl Instance {
         self.advert_cache.invalidate();
         let state = self.state();
         let is_starting = state == State::Init && self.election.reason() != Reason::Stop;
-        if self.election.is_quiet(now) || is_starting || is_looped_back(&self.election, datagram) {
+        if self.election.is_quiet(now) || is_starting || self.is_own_advert(now, datagram) {
             return;
         }
         if matches!(state, State::Fault | State::Init) {
@@ -446,6 +446,10 @@ impl Instance {
         }
     }
 
+    fn is_own_advert(&self, now: Instant, datagram: &Datagram<'_>) -> bool {
+        is_looped_back(&self.election, datagram) || self.codec.is_reflected(now, &self.election, datagram)
+    }
+
     /// Whether a packet is a valid advert of another master. Unlike [`Self::receive`], this works after a stop.
     pub fn is_advert_of_master(&self, now: Instant, datagram: &Datagram<'_>) -> bool {
         self.inspect_advert(now, datagram).is_some_and(|advert| advert.priority != WirePriority::Release)
@@ -453,6 +457,9 @@ impl Instance {
 
     /// Returns the advert in `datagram` if it is valid for this instance, without handling it.
     pub fn inspect_advert<'a>(&self, now: Instant, datagram: &Datagram<'a>) -> Option<ReceivedAdvert<'a>> {
+        if self.is_own_advert(now, datagram) {
+            return None;
+        }
         self.codec.inspect(now, &self.election, datagram).ok().flatten()
     }
 

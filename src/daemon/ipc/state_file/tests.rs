@@ -130,6 +130,7 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
     let all = instances(&[1]);
     let instances = [(build_hash(&all[0].1), master(7))].into_iter().collect();
     let known = Records {
+        ah_sequences: FxHashMap::default(),
         checks: FxHashMap::default(),
         instances,
         sessions: [(name_hash("b"), true)].into_iter().collect(),

@@ -63,7 +63,8 @@ impl Predecessor {
             let is_recent = now.since(record.last_advert) < instance.advert_interval.duration() * 2;
             // A master whose VIPs wait for services is recorded in another state. The worker decides whether it resumes.
             let may_be_master = record.state == State::Master || may_withhold(model, instance, record);
-            (may_be_master && is_recent).then(|| resume_state(instance, record, ReplayState::default()))
+            (may_be_master && is_recent)
+                .then(|| resume_state(instance, record, self.records.replay_state(&key)))
         };
         let resumed: Vec<_> = model.instances.iter().filter_map(resumed).collect();
         let mut records = self.records.resumed(&resumed);

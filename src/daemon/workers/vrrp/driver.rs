@@ -10,6 +10,7 @@ use vrrpd_control::AdvertDelays;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
 use vrrpd_proto::health::Problem;
+use vrrpd_proto::packet::Authentication;
 use vrrpd_proto::vrrp::{self, Transmission};
 use vrrpd_sys::kernel::{self, DeadlineTimer, VrrpSockets};
 use vrrpd_sys::log::DeferredLog;
@@ -297,6 +298,9 @@ impl Driver {
         states: &StateWriter,
     ) {
         states.record_advert(id, now);
+        if let Authentication::Header(signer) = &transmission.authentication {
+            states.record_ah_sequence(id, signer.sequence);
+        }
         if let Some(due) = self.due {
             self.delays.count(now.since(due), 1);
         }

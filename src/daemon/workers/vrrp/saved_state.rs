@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use tracing::warn;
-use vrrpd_model::config::NotifyScripts;
+use vrrpd_model::config::{Authentication, NotifyScripts};
 use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
@@ -121,6 +121,7 @@ impl SavedState {
             instances: &instances,
             groups: &groups,
             scripts: &with_notify_scripts(engine),
+            with_ah: &with_ah(engine),
             sessions: &session_names(engine),
             services: &services,
             leases: &leases,
@@ -241,6 +242,16 @@ fn session_names(engine: &Engine) -> Vec<String> {
 
 fn left_running(engine: &Engine) -> Vec<(String, u64)> {
     engine.view().left_running().map(|(takeover, service)| (takeover.to_owned(), service)).collect()
+}
+
+fn with_ah(engine: &Engine) -> Vec<InstanceId> {
+    let mut ids = Vec::new();
+    for (id, instance) in engine.ids().zip(&engine.model().instances) {
+        if matches!(instance.authentication, Authentication::Ah(_)) {
+            ids.push(id);
+        }
+    }
+    ids
 }
 
 /// Returns the instances and sync groups that have notify settings.

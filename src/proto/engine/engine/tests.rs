@@ -446,27 +446,30 @@ fn a_reactivated_interface_gets_its_vip_and_the_full_time_for_dhcp() {
 }
 
 #[test]
-fn a_configured_source_is_a_fault_only_while_a_network_manager_leaves_no_address_in_its_place() {
+fn a_unicast_source_is_a_fault_only_while_no_address_is_in_its_place() {
     let removed = || Event::ManagerRemovedAddress(on_eth0("10.0.0.9"));
+    let by_hand = || Event::AddressGone(on_eth0("10.0.0.9"));
     let added = |address: &str| Event::Address(on_eth0(address));
-    for (case, source, events, expected) in [
-        ("lost", "10.0.0.9", vec![removed()], State::Fault),
-        ("returned", "10.0.0.9", vec![removed(), added("10.0.0.9")], State::Master),
-        ("renumbered", "10.0.0.9", vec![removed(), added("10.0.0.7")], State::Master),
-        ("never on this host", "10.0.0.55", vec![removed()], State::Master),
-        ("removed by hand", "10.0.0.9", vec![Event::AddressGone(on_eth0("10.0.0.9"))], State::Master),
+    // A network manager gets time to add the address again.
+    for (case, events, at_once, later) in [
+        ("lost", vec![removed()], State::Master, State::Fault),
+        ("returned", vec![removed(), added("10.0.0.9")], State::Master, State::Master),
+        ("renumbered", vec![removed(), added("10.0.0.7")], State::Master, State::Master),
+        ("renumbered by hand", vec![added("10.0.0.7"), by_hand()], State::Master, State::Master),
+        ("removed by hand", vec![by_hand()], State::Fault, State::Fault),
+        ("only link-local", vec![added("169.254.0.1"), by_hand()], State::Fault, State::Fault),
     ] {
-        let settings = VrrpInstance { source: Some(ip(source)), ..unicast(51, "10.0.0.2", "10.0.0.100") };
+        let settings = VrrpInstance { source: Some(ip("10.0.0.9")), ..unicast(51, "10.0.0.2", "10.0.0.100") };
         let mut engine = started([settings]);
         handle(&mut engine, 5, Event::AddressGone(on_eth0("10.0.0.1")));
         for event in events {
             handle(&mut engine, 10, event);
         }
-        assert_eq!(states(&engine), [State::Master], "{case}");
+        assert_eq!(states(&engine), [at_once], "{case}");
         for time in [1_010, 2_010, 3_010] {
             handle(&mut engine, time, Event::Due);
         }
-        assert_eq!(states(&engine), [expected], "{case}");
+        assert_eq!(states(&engine), [later], "{case}");
         handle(&mut engine, 3_020, added("10.0.0.9"));
         assert_ne!(states(&engine), [State::Fault], "{case}");
     }

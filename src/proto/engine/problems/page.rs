@@ -10,6 +10,7 @@ use super::impairments::Impairment;
 use super::mismatch;
 use super::services::ServiceView;
 use super::tracked::TrackedView;
+use crate::engine::assess::lacks_unicast_source;
 use crate::engine::commands::CommandInfo;
 use crate::engine::takeover_status::TakeoverStatus;
 use crate::engine::view::EngineView;
@@ -47,6 +48,7 @@ impl ProblemView<'_> {
                     self.add_impairments(slot, &mut problems);
                     self.add_conflicts(slot, &mut problems);
                     problems.extend(self.rejected_vips(slot));
+                    problems.extend(self.foreign_source(slot));
                 }
                 problems.extend(self.admin_state(slot));
             } else if cursor < checks {
@@ -127,6 +129,25 @@ impl ProblemView<'_> {
                 out.push(problem);
             }
         }
+    }
+
+    /// Returns the problem of an instance that takes part in the election although its `unicast_src_ip` is on no interface.
+    fn foreign_source(&self, slot: Slot) -> Option<Problem> {
+        let EngineView { model, instances, host, .. } = self.engine;
+        let settings = &model.instances[slot];
+        let source = settings.source.filter(|_| lacks_unicast_source(settings, host.interfaces()))?;
+        if instances[slot].election().source().is_none() || host.reconfiguration().keeps_source(source) {
+            return None;
+        }
+
+        let name = self.name(slot);
+        let cause = format!(
+            "`unicast_src_ip {source}` of {name} is not an address of this host, so adverts sent to it do not arrive here"
+        );
+        let problem =
+            Problem::new(Code::ConfigError, ObjectKind::Instance, name, instances.since(slot), cause);
+        let remedy = "Add the address to this host, or set `unicast_src_ip` to this node's own address and run `vrrpd reload`.";
+        Some(problem.with_remedy(remedy).affecting([name]))
     }
 
     /// Returns the problem of an instance that takes part in the election although it has lost all its VIPs.

@@ -181,7 +181,8 @@ fn probe_remedy(check: &ScriptMonitor) -> &'static str {
         "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. The check \
          recovers by itself when its probes run again."
     } else {
-        "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`."
+        "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`. If the check \
+         should pass on only one node, add `selects_role` to it."
     }
 }
 

@@ -172,6 +172,28 @@ fn a_reload_writes_the_current_states_if_configured() {
 }
 
 #[test]
+fn a_reload_writes_the_states_of_sync_groups_as_keepalived_does() {
+    for program in [Program::Peer, Program::Subject] {
+        let directory = public_directory();
+        let lab = Lab::new(1);
+        let fifo = directory.path().join("fifo");
+        let global =
+            [format!("vrrp_notify_fifo {}", fifo.display()), "fifo_write_vrrp_states_on_reload".to_owned()];
+        let second = "vrrp_instance VI_2 {\ninterface eth0\nvirtual_router_id 52\nversion 3\nadvert_int 0.1\n\
+                      virtual_ipaddress {\n10.0.0.101/24\n}\n}\nvrrp_sync_group both {\ngroup {\nVI_1\nVI_2\n}\n}\n";
+        // A FIFO that exists already outlasts a reload.
+        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let mut reader = Reader::open(&fifo);
+        let mut count = || reader.lines().iter().filter(|line| *line == "GROUP \"both\" MASTER 0").count();
+
+        let node = lab.host(1).start(program, &(configuration(&global, &[]) + second));
+        lab.wait(LIMIT * 5, "the group is MASTER", || count() == 1);
+        node.signal(Signal::SIGHUP);
+        lab.wait(LIMIT * 5, "the group's state is written again", || count() == 2);
+    }
+}
+
+#[test]
 fn the_fifo_script_receives_the_stop() {
     fails_in_keepalived("the_fifo_script_receives_the_stop", || {
         let directory = public_directory();

@@ -3,12 +3,13 @@
 use std::process::Command;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
 
+use crate::harness::cli::run_command;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::pair::wait_for_vip;
-use crate::harness::protocol::{HIGH, Protocol};
+use crate::harness::protocol::{HIGH, LOW, Protocol};
 use crate::harness::script::executable;
 
 /// Runs `vrrpd --clean-up` with this configuration, and returns its exit status.
@@ -57,4 +58,25 @@ fn a_cleanup_does_not_repeat_the_shutdown_of_a_worker_whose_supervisor_was_kille
     assert_eq!(clean_up(&node, &text), Some(0));
     assert!(!state_file.exists() && !node.has_address(Protocol::V3.vip()));
     assert_eq!(std::fs::read_to_string(log).unwrap(), "stop\n");
+}
+
+#[test]
+fn with_ah_the_backup_accepts_the_priority_0_of_a_cleanup() {
+    let lab = Lab::new(2);
+    let text = Protocol::V2Ah.configuration(1, HIGH, &[]);
+    let master = lab.host(1).start(Program::Vrrpd, &text);
+    wait_for_vip(&lab, &master, Protocol::V2Ah);
+    // A new VRRP process skips sequence numbers, which puts them ahead of the clock.
+    kill(master.worker().unwrap(), Signal::SIGKILL).unwrap();
+    let backup = lab.host(2).start(Program::Vrrpd, &Protocol::V2Ah.configuration(2, LOW, &[]));
+    assert_eq!(run_command(&master, &["wait", "VI_1", "master"]).0, Some(0));
+    assert_eq!(run_command(&backup, &["wait", "VI_1", "served"]).0, Some(0));
+    lab.assert_holds(Duration::from_secs(2), "the backup follows", || {
+        !backup.has_address(Protocol::V2Ah.vip())
+    });
+
+    master.kill();
+    assert_eq!(clean_up(&master, &text), Some(0));
+    wait_for_vip(&lab, &backup, Protocol::V2Ah);
+    backup.wait_for_log("Backup received priority 0 advertisement");
 }

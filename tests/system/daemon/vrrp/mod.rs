@@ -13,3 +13,4 @@ mod simulation;
 mod split_brain;
 mod sync_groups;
 mod unicast_addresses;
+mod virtual_machines;
