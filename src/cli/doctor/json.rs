@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 use vrrpd_control::api::json_line;
 use vrrpd_model::units::Family;
-use vrrpd_proto::doctor::{CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, Severity};
+use vrrpd_proto::doctor::{
+    CarpHost, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, Severity,
+};
 
 pub(super) fn render(report: &Report) -> String {
     let of_instances = report
@@ -23,6 +25,7 @@ pub(super) fn render(report: &Report) -> String {
         "instances": report.instances.iter().map(instance).collect::<Value>(),
         "routers": report.routers.iter().map(router).collect::<Value>(),
         "omitted_routers": report.omitted_routers,
+        "carp_hosts": report.carp_hosts.iter().map(carp_host).collect::<Value>(),
         "skipped": skipped,
     }))
 }
@@ -66,6 +69,10 @@ fn instance(instance: &InstanceReport) -> Value {
 
 fn cause(cause: &CauseAndRemedy) -> Value {
     json!({"message": cause.message, "remedy": cause.remedy})
+}
+
+fn carp_host(host: &CarpHost) -> Value {
+    json!({"interface": host.interface, "host_id": host.host_id.get(), "source": host.source})
 }
 
 fn router(router: &Router) -> Value {

@@ -7,7 +7,7 @@ use vrrpd_control::text::count;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{
-    Availability, Code, FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked,
+    Availability, CarpHost, Code, FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked,
 };
 use vrrpd_proto::packet::format_addresses;
 
@@ -84,7 +84,12 @@ fn router_lines(report: &Report, interface: Option<&IfName>) -> Vec<String> {
         lines.push(format!("{} more routers are not listed", report.omitted_routers));
     }
 
-    let is_silent = report.instances.is_empty() && report.routers.is_empty() && report.unchecked.is_empty();
+    for CarpHost { interface, host_id, source } in &report.carp_hosts {
+        let interface = visible(interface.as_str());
+        lines.push(format!("{label} on {interface}: host ID {host_id} from {source} (CARP, not VRRP)"));
+    }
+
+    let is_silent = report.instances.is_empty() && lines.is_empty() && report.unchecked.is_empty();
     if is_silent && let Some(interface) = interface {
         lines.push(format!("No router advertises on {}", visible(interface.as_str())));
     }

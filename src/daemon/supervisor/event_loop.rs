@@ -454,9 +454,13 @@ impl<'a> Supervisor<'a> {
 
     /// Advances the collection of health problems, and delivers each complete one.
     fn report_health(&mut self) {
-        while let Some((readers, problems)) =
-            self.health.advance(&mut self.children, &self.config, &self.reload, self.commands.admin_state())
-        {
+        while let Some((readers, problems)) = self.health.advance(
+            &mut self.children,
+            &self.config,
+            &self.reload,
+            self.commands.admin_state(),
+            &self.mailer,
+        ) {
             if readers.systemd {
                 self.service.show(&self.recovery.summary(), &problems);
             }

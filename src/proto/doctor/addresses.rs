@@ -137,8 +137,8 @@ impl Addresses<'_> {
         }
     }
 
-    /// Returns the VIP's interface, or a VMAC on top of it, if that has the VIP. The same address on another interface
-    /// has another purpose, such as that on `lo` of a real server with direct routing.
+    /// Returns the VIP's interface, or a VMAC on top of it, if that has the VIP. `LocalVips` examines the same
+    /// address on another interface, such as that on `lo` of a real server with direct routing.
     fn holder(&self, vip: VipProbe, round: &ProbeRound) -> Option<IfIndex> {
         let parent = |index| self.interfaces.by_index(index)?.stacking?.parent;
         round
@@ -245,7 +245,8 @@ impl Addresses<'_> {
             "the switch or hypervisor drops them, or its `unicast_peer` lacks this node"
         };
         format!(
-            "no advert arrives from that host; if it is a peer, its daemon was killed and left the VIP, \
+            "no advert arrives from that host; if it is a peer, it has the VIP on another interface such as `lo` or \
+             `kube-ipvs0`, it is a clone with this node's own address, its daemon was killed and left the VIP, \
              it runs keepalived with other settings, it blocks outgoing adverts, or {path}"
         )
     }

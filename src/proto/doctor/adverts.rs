@@ -1,13 +1,13 @@
 //! A bounded summary of the adverts seen at one point of the host. It keeps no authentication data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Vrid, WirePriority};
 
 use crate::packet::Datagram;
-use crate::packet::vrrp::{is_garbled, peek, stated_interval, vrid};
+use crate::packet::vrrp::{is_carp, is_garbled, is_incomplete, peek, stated_interval, vrid};
 
 /// Maximum number of flows in a log: 255 VRIDs in both families on 32 links.
 const MAX_FLOWS: usize = 16_384;
@@ -20,6 +20,8 @@ const MAX_ADDRESSES: usize = 8 * MAX_FLOWS;
 #[derive(Clone, Debug, Default)]
 pub struct AdvertLog {
     flows: BTreeMap<Vrid, BTreeMap<FlowKey, Flow>>,
+    /// The senders of CARP adverts, with the host ID in place of the VRID.
+    carp: BTreeSet<FlowKey>,
     len: usize,
     address_count: usize,
     is_incomplete: bool,
@@ -48,17 +50,23 @@ pub struct Flow {
 }
 
 impl AdvertLog {
-    /// Records a packet. One that is not an advert, has a wrong checksum or is for VRID 0 is ignored.
+    /// Records a packet. One that is not an advert, is too short, has a wrong checksum or is for VRID 0 is ignored.
     pub fn record(&mut self, at: Duration, interface: IfIndex, datagram: &Datagram<'_>) {
-        let (Ok(vrid), Some((priority, listing))) = (vrid(datagram.payload), peek(datagram)) else {
-            return;
-        };
-        let version = datagram.payload.first().map_or(0, |first| first >> 4);
-        if !matches!(version, 2 | 3) || (datagram.destination.is_multicast() && is_garbled(datagram)) {
-            return;
-        }
+        let Ok(vrid) = vrid(datagram.payload) else { return };
         let Datagram { source, destination, .. } = *datagram;
         let key = FlowKey { interface, vrid, source, destination, uses_ah: datagram.sealed.is_some() };
+        if is_carp(datagram) && self.carp.len() < MAX_FLOWS {
+            self.carp.insert(key);
+        }
+
+        let Some((priority, listing)) = peek(datagram) else { return };
+        let version = datagram.payload.first().map_or(0, |first| first >> 4);
+        if !matches!(version, 2 | 3)
+            || is_incomplete(datagram)
+            || (destination.is_multicast() && is_garbled(datagram))
+        {
+            return;
+        }
         let flows = self.flows.entry(vrid).or_default();
         let old = flows.get(&key);
         let address_count = self.address_count - old.map_or(0, |flow| flow.addresses.len()) + listing.count();
@@ -77,6 +85,11 @@ impl AdvertLog {
     /// Iterates over all flows, ordered by VRID.
     pub fn iter(&self) -> impl Iterator<Item = (&FlowKey, &Flow)> {
         self.flows.values().flatten()
+    }
+
+    /// Iterates over the senders of CARP adverts.
+    pub fn carp_senders(&self) -> impl Iterator<Item = &FlowKey> {
+        self.carp.iter()
     }
 
     /// Iterates over the flows with one VRID.

@@ -40,6 +40,7 @@ pub enum Code {
     DirectorLoop,
     InterfaceIsPort,
     SubnetRouteDisplaced,
+    RepliesDiverted,
     NoReplies,
     RealServerOffLink,
     UdpFlowsStuck,
@@ -47,7 +48,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 19] = [
+    const OF_NETWORK: [Self; 20] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -64,6 +65,7 @@ impl Code {
         Self::DirectorLoop,
         Self::InterfaceIsPort,
         Self::SubnetRouteDisplaced,
+        Self::RepliesDiverted,
         Self::NoReplies,
         Self::RealServerOffLink,
         Self::UdpFlowsStuck,
@@ -89,6 +91,7 @@ impl Code {
             | Self::VmacFiltered
             | Self::DirectorLoop
             | Self::SubnetRouteDisplaced
+            | Self::RepliesDiverted
             | Self::UdpFlowsStuck
             | Self::Migration(_) => Severity::Warning,
             _ => Severity::Error,
@@ -165,7 +168,8 @@ impl Code {
                 title: "a VIP is on a host that is not MASTER",
                 explanation: "This host has the VIP although it is not MASTER, or another host answers for the VIP while no \
                               master advertises. The address was added by hand or by a network manager, or was left by a daemon \
-                              that was killed. A failover does not move it, so it becomes a duplicate address.",
+                              that was killed. A failover does not move it, so it becomes a duplicate address. An IPv4 VIP on \
+                              another interface, such as `lo`, has the same effect unless `arp_ignore` hides it.",
                 remedy: "Remove the address, and remove it from that host's network configuration. Then run \
                          `vrrpd announce --all` on the master, so that clients stop using that host. If the other host is a \
                          master, its adverts do not arrive: run `vrrpd doctor` there.",
@@ -228,6 +232,15 @@ impl Code {
                               use the VIP, and break at a failover. With `use_vmac`, the master also stops answering ARP \
                               requests for its own address.",
                 remedy: "On all nodes, write each VIP in that subnet with the prefix /32, or /128 for IPv6, and reload.",
+            },
+            Self::RepliesDiverted => Definition {
+                name: "replies-diverted",
+                title: "replies from a VIP to its subnet leave by another interface",
+                explanation: "A route or routing rule sends the replies to clients on the LAN into a tunnel or a container \
+                              network, so those clients get no answer. A VPN client does that if it accepts a route for the \
+                              LAN, and Docker does if one of its networks overlaps the LAN.",
+                remedy: "Exclude the LAN from the VPN, or give the container network another subnet. If the route is \
+                         intended, use `--allow replies-diverted`.",
             },
             Self::NoReplies => Definition {
                 name: "no-replies",

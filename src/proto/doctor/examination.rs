@@ -11,10 +11,12 @@ use super::addresses::{Addresses, VipContext};
 use super::code::Code;
 use super::delivery::Delivery;
 use super::directors::{Directors, LoopCandidates};
+use super::local_vips::LocalVips;
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
+use super::reply_routes::ReplyRoutes;
 use super::report::{Finding, InstanceReport, Report, Unchecked};
-use super::routers::Members;
+use super::routers::{self, Members};
 use super::services::Services;
 use super::shell::Shell;
 use super::subnet_routes::SubnetRoutes;
@@ -85,6 +87,8 @@ impl<'a> Examination<'a> {
         let mut routes = BTreeSet::new();
         for target in targets {
             routes.extend(SubnetRoutes { target, subnets: &subnets, interfaces: self.interfaces }.queries());
+            routes.extend(ReplyRoutes { target, subnets: &subnets, interfaces: self.interfaces }.queries());
+            routes.extend(LocalVips { target, interfaces: self.interfaces }.queries());
         }
 
         Plan {
@@ -177,6 +181,7 @@ impl<'a> Examination<'a> {
         report.servers.extend(direct_routing::findings(self.model, &observation.balancer));
         report.servers.extend(udp_flows::finding(self.model, &observation.balancer, forwarding_shell));
         (report.routers, report.omitted_routers) = evidence.members.others(observation, self.interfaces);
+        report.carp_hosts = routers::carp_hosts(observation, self.interfaces);
         report
     }
 
@@ -228,7 +233,9 @@ impl<'a> Examination<'a> {
             delivery.add_outgoing_hint(finding);
         }
         findings.extend(about_vips);
+        findings.extend(LocalVips { target, interfaces }.findings(observation, shell));
         findings.extend(evidence.members.collisions(traffic));
+        findings.extend(routers::carp_collision(target, observation));
 
         if is_withheld && is_captured {
             let reason = if is_unreachable {
@@ -289,6 +296,9 @@ impl<'a> Examination<'a> {
                 .findings
                 .extend(SubnetRoutes { target, subnets, interfaces: self.interfaces }.findings(observation));
         }
+        report
+            .findings
+            .extend(ReplyRoutes { target, subnets, interfaces: self.interfaces }.finding(observation));
         // On a backup, the service may bind to the VIP after a failover.
         report.notes.extend(services.unreachable_note(target, subnets).filter(|_| holds_vip));
         report.notes.extend(subnets.note(target));

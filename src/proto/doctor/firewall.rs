@@ -226,15 +226,19 @@ impl FirewallHint<'_> {
         Some(format!("{command} --zone=\"$({query} 2>/dev/null)\""))
     }
 
-    /// Returns rules by address, because older versions of ufw cannot match VRRP.
+    /// Returns a rule for the group, because ufw before 0.36.2 cannot match VRRP. The rule for a unicast peer needs the
+    /// protocol, or it would open every port.
     fn ufw_commands(&self, direction: Direction) -> Vec<String> {
-        let (addresses, incoming) = match &self.endpoint.destination {
-            Destination::Group(group) => (std::slice::from_ref(group), "to"),
-            Destination::Peers(peers) => (&peers[..], "from"),
+        let protocol = ["proto", if self.endpoint.uses_ah { "ah" } else { "vrrp" }];
+        let (addresses, incoming, protocol) = match &self.endpoint.destination {
+            Destination::Group(group) => (std::slice::from_ref(group), "to", &[][..]),
+            Destination::Peers(peers) => (&peers[..], "from", &protocol[..]),
         };
         let rule = |address: String| match direction {
-            Direction::In => self.shell.command(&["ufw", "allow", incoming, &address]),
-            Direction::Out => self.shell.command(&["ufw", "allow", "out", "to", &address]),
+            Direction::In => self.shell.command(&[&["ufw", "allow", incoming, &address], protocol].concat()),
+            Direction::Out => {
+                self.shell.command(&[&["ufw", "allow", "out", "to", &address], protocol].concat())
+            }
         };
         addresses.iter().map(ToString::to_string).filter_map(rule).collect()
     }

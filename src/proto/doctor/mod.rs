@@ -16,12 +16,14 @@ mod examination;
 mod firewall;
 mod firewalld;
 mod forwarding;
+mod local_vips;
 mod mismatch;
 mod nat_replies;
 mod observation;
 mod plan;
 mod ports;
 pub mod relations;
+mod reply_routes;
 mod report;
 mod routers;
 mod services;
@@ -48,7 +50,7 @@ pub use observation::{
 };
 pub use plan::{BalancerPlan, Destination, Endpoint, Plan, RouteQuery, VipProbe};
 pub use report::{
-    Availability, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, ServerFinding,
-    Unchecked,
+    Availability, CarpHost, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router,
+    ServerFinding, Unchecked,
 };
 pub use shell::{Shell, quote};

@@ -35,6 +35,8 @@ pub struct Observation {
     pub tests: BTreeMap<Endpoint, EndpointTests>,
     /// The probe rounds of each VIP, oldest first. There are at least three, spread over the whole run.
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,
+    /// The interfaces of VIPs on which this host answers ARP requests for the addresses of all its interfaces.
+    pub without_arp_ignore: BTreeSet<IfIndex>,
     /// The IPv4 senders of captured adverts, and unicast peers, that fail the reverse-path check.
     pub reverse_paths: Vec<ReversePath>,
     /// The results of [`super::Plan::routes`]. A destination without a unicast route is absent.

@@ -34,6 +34,8 @@ pub struct BalancerPlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RouteQuery {
     pub destination: IpAddr,
+    /// An address of this host. Without one, the kernel selects it.
+    pub source: Option<IpAddr>,
     pub vrf: Option<IfIndex>,
 }
 

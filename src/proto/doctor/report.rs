@@ -27,6 +27,7 @@ pub struct Report {
     pub routers: Vec<Router>,
     /// The number of further routers, which are not listed.
     pub omitted_routers: usize,
+    pub carp_hosts: Vec<CarpHost>,
     pub unchecked: Vec<Unchecked>,
     /// Whether no daemon has answered a status query. That is no finding, because the host may be about to get one.
     pub is_daemon_absent: bool,
@@ -182,6 +183,15 @@ pub struct Router {
     pub priority: u8,
     pub interval: Duration,
     pub addresses: Vec<IpAddr>,
+}
+
+/// A host that sends the adverts of CARP, which has the same protocol number as VRRP.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CarpHost {
+    pub interface: IfName,
+    /// The virtual host ID, which selects the virtual MAC address as a VRID does.
+    pub host_id: Vrid,
+    pub source: IpAddr,
 }
 
 /// A check that was not made.

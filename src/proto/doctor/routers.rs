@@ -7,13 +7,38 @@ use vrrpd_model::units::Vrid;
 
 use super::code::Code;
 use super::observation::Observation;
-use super::report::{Finding, Router, bounded};
-use super::traffic::Traffic;
+use super::report::{CarpHost, Finding, Router, bounded};
+use super::target::Target;
+use super::traffic::{Traffic, is_on_link};
 use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
 /// Maximum number of routers in a report: every VRID of both families on one link.
 const MAX_ROUTERS: usize = 512;
+
+/// Returns the hosts whose CARP adverts have arrived.
+pub(super) fn carp_hosts(observation: &Observation, interfaces: &Interfaces) -> Vec<CarpHost> {
+    let mut hosts = Vec::new();
+    for key in observation.arrived.carp_senders().take(MAX_ROUTERS) {
+        if let Some(link) = interfaces.by_index(key.interface) {
+            hosts.push(CarpHost { interface: link.name.clone(), host_id: key.vrid, source: key.source });
+        }
+    }
+    hosts
+}
+
+/// Reports a CARP host whose host ID is the instance's VRID. The instance drops its adverts, so only the virtual MAC
+/// address can collide.
+pub(super) fn carp_collision(target: &Target<'_>, observation: &Observation) -> Option<Finding> {
+    let vrid = target.settings.vrid;
+    let mut senders = observation.arrived.carp_senders();
+    let key =
+        senders.find(|key| target.settings.has_vmac() && key.vrid == vrid && is_on_link(target, key))?;
+    let message =
+        format!("{} runs CARP with the host ID {vrid}, and so has the same virtual MAC address", key.source);
+    let note = "give this cluster another `virtual_router_id`, on all its nodes";
+    Some(Finding { notes: vec![note.to_owned()], ..Finding::new(Code::VridCollision, message) })
+}
 
 /// The senders that are nodes of a configured instance, each with its VRID and one address of its adverts.
 pub(super) struct Members(BTreeSet<(Vrid, IpAddr, Option<IpAddr>)>);

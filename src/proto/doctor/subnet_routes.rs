@@ -5,7 +5,6 @@
 //! answering ARP requests for the host's address.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::is_link_local;
@@ -14,7 +13,7 @@ use super::code::Code;
 use super::observation::{Observation, SelectedRoute};
 use super::plan::RouteQuery;
 use super::report::{Finding, bounded};
-use super::subnets::{OwnAddress, Subnets, contains};
+use super::subnets::{OwnAddress, Subnets, intersection, neighbor_in};
 use super::target::Target;
 use crate::track::Interfaces;
 
@@ -65,23 +64,14 @@ impl SubnetRoutes<'_> {
             }
             for own in self.subnets.all() {
                 if let Some(shared) = intersection(vip, own.prefix)
-                    && let Some(destination) = self.neighbor_in(shared)
+                    && let Some(destination) = neighbor_in(shared, self.interfaces)
                 {
                     let vrf = self.interfaces.by_index(own.interface).and_then(|link| link.vrf);
-                    overlaps.push(Overlap { vip, own, query: RouteQuery { destination, vrf } });
+                    overlaps.push(Overlap { vip, own, query: RouteQuery { destination, source: None, vrf } });
                 }
             }
         }
         overlaps
-    }
-
-    /// Returns an address of `subnet` that this host does not have. The search starts in the middle, because the
-    /// routers at either end often have a host route from DHCP.
-    fn neighbor_in(&self, subnet: Prefix) -> Option<IpAddr> {
-        let host_bits = Prefix::host(subnet.address()).length() - subnet.length();
-        let middle = 1_u128 << host_bits.checked_sub(1)?;
-        let mut candidates = (1..=middle).rev().map(|offset| add(subnet.subnet().address(), offset));
-        candidates.find(|address| self.interfaces.holding(*address).is_none())
     }
 
     fn describe(&self, overlap: &Overlap, route: &SelectedRoute) -> Finding {
@@ -117,19 +107,5 @@ impl Overlap {
         }
         // IPv6 selects the source among the addresses of the outgoing interface, whichever of them added the route.
         self.vip.address().is_ipv4() || route.interface != self.own.interface
-    }
-}
-
-/// Returns the smaller of two subnets, if the larger one contains it.
-fn intersection(first: Prefix, second: Prefix) -> Option<Prefix> {
-    let (larger, smaller) = if first.length() <= second.length() { (first, second) } else { (second, first) };
-    contains(larger, smaller.address()).then_some(smaller)
-}
-
-/// Sets the host part of a network address. `offset` must fit in it.
-fn add(network: IpAddr, offset: u128) -> IpAddr {
-    match network {
-        IpAddr::V4(network) => Ipv4Addr::from_bits(network.to_bits() | offset as u32).into(),
-        IpAddr::V6(network) => Ipv6Addr::from_bits(network.to_bits() | offset).into(),
     }
 }

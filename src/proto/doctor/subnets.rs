@@ -1,7 +1,7 @@
 //! Compares the VIPs with the addresses that this host has in every state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::config::{Model, Prefix};
 use vrrpd_model::units::{Family, IfIndex, is_link_local};
@@ -76,4 +76,38 @@ impl Subnets {
 /// Whether `address` is in the subnet of `prefix`.
 pub(super) fn contains(prefix: Prefix, address: IpAddr) -> bool {
     Prefix::new(address, prefix.length()).map(Prefix::subnet) == Some(prefix.subnet())
+}
+
+/// Returns an address of `subnet` that this host does not have. The search starts in the middle, because the routers at
+/// either end often have a host route from DHCP.
+pub(super) fn neighbor_in(subnet: Prefix, interfaces: &Interfaces) -> Option<IpAddr> {
+    let mut candidates =
+        (1..=middle_offset(subnet)?).rev().map(|offset| add(subnet.subnet().address(), offset));
+    candidates.find(|address| interfaces.holding(*address).is_none())
+}
+
+/// Splits a subnet in two. Returns `None` for a single address.
+pub(super) fn halves(subnet: Prefix) -> Option<[Prefix; 2]> {
+    let (first, length) = (subnet.subnet().address(), subnet.length() + 1);
+    let second = add(first, middle_offset(subnet)?);
+    Some([Prefix::new(first, length)?, Prefix::new(second, length)?])
+}
+
+fn middle_offset(subnet: Prefix) -> Option<u128> {
+    let host_bits = Prefix::host(subnet.address()).length() - subnet.length();
+    Some(1_u128 << host_bits.checked_sub(1)?)
+}
+
+/// Returns the smaller of two subnets, if the larger one contains it.
+pub(super) fn intersection(first: Prefix, second: Prefix) -> Option<Prefix> {
+    let (larger, smaller) = if first.length() <= second.length() { (first, second) } else { (second, first) };
+    contains(larger, smaller.address()).then_some(smaller)
+}
+
+/// Sets the host part of a network address. `offset` must fit in it.
+fn add(network: IpAddr, offset: u128) -> IpAddr {
+    match network {
+        IpAddr::V4(network) => Ipv4Addr::from_bits(network.to_bits() | offset as u32).into(),
+        IpAddr::V6(network) => Ipv6Addr::from_bits(network.to_bits() | offset).into(),
+    }
 }

@@ -609,7 +609,7 @@ fn the_remedy_for_a_port_names_the_interface_at_the_top() {
 fn a_vip_with_a_longer_prefix_displaces_a_part_of_the_subnet_route() {
     let mut host = Host::new().master(ETH0);
     host.instance.addresses[0].prefix = Prefix::new(ip(VIP), 25).unwrap();
-    let query = RouteQuery { destination: ip("192.0.2.64"), vrf: None };
+    let query = RouteQuery { destination: ip("192.0.2.64"), source: None, vrf: None };
     let route = SelectedRoute { interface: ETH0, source: Some(ip(VIP)), gateway: None, is_from_kernel: true };
     host.observation.routes.insert(query, route);
     assert!(host.finding().message.starts_with("the route to 192.0.2.0/25 has the VIP"));

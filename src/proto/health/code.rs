@@ -75,6 +75,7 @@ pub enum Code {
     MasterUnreachable,
     AdvertsMissing,
     MetricsUnavailable,
+    MailFailed,
 }
 
 /// The fixed properties of a [`Code`].
@@ -110,6 +111,7 @@ impl Code {
         Self::ResetUnavailable,
         Self::DrainUnavailable,
         Self::NotifyFailed,
+        Self::MailFailed,
         Self::Maintenance,
         Self::SwitchoverHold,
         Self::EtcdUnavailable,
@@ -224,7 +226,7 @@ impl Code {
                 Warning,
                 "Health check failing",
                 "Repair the service that the `vrrp_script` checks. Run the script by hand to see its full \
-                 output.",
+                 output. If the check should pass on only one node, add `selects_role` to it.",
             ),
             Self::CheckDisabled => (
                 "check_disabled",
@@ -325,6 +327,13 @@ impl Code {
                 "Notify script failed",
                 "Repair the script and run it by hand, because vrrpd does not repeat it; `vrrpd reload` then clears this \
                  warning. If its exit status is meaningless, set `warn_on_notify_failure off` in `global_defs`.",
+            ),
+            Self::MailFailed => (
+                "mail_failed",
+                Warning,
+                "Alert mail not delivered",
+                "Correct the mail server, or `smtp_server` and the addresses in `global_defs`. The next mail that is \
+                 delivered, or `vrrpd reload`, clears this warning. If you need no mails, remove `smtp_alert`.",
             ),
             Self::Maintenance => (
                 "maintenance",
@@ -462,8 +471,8 @@ impl Code {
                 "metrics_unavailable",
                 Warning,
                 "Metrics listener unavailable",
-                "Stop the program that uses the port, which `ss -lntp` shows; vrrpd then opens the listener by itself. \
-                 Or change `metrics`, and run `vrrpd reload`.",
+                "If another program uses the port, which `ss -lntp` shows, stop it; vrrpd then opens the listener by itself. \
+                 Otherwise, set `metrics` to this node's own address and a free port, and run `vrrpd reload`.",
             ),
             Self::NoStandby => (
                 "no_standby",

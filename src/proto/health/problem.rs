@@ -25,7 +25,7 @@ pub enum ObjectKind {
     BfdSession,
     Takeover,
     Service,
-    /// Another node, as named in a `fence` block.
+    /// Another node, as named in a `fence` block, or the mail server.
     Node,
     VirtualServer,
     RealServer,

@@ -252,9 +252,25 @@ pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
 /// Returns the priority and addresses of an advert for any VRID, without validating it. Returns `None` if the
 /// packet is truncated or not an advert.
 pub fn peek<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
+    if is_carp(datagram) {
+        return None;
+    }
     let (rest, header) = header(datagram.payload).ok()?;
     let (_, listing) = header.parse_addresses(Family::of(datagram.source), rest).ok()?;
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
+}
+
+/// Whether a packet is an advert of CARP, the BSD protocol that has the same protocol number. It looks like a VRRPv2
+/// advert with seven addresses, but has a counter and a digest in their place, and lacks the authentication data.
+pub fn is_carp(datagram: &Datagram<'_>) -> bool {
+    const CARP_LEN: usize = 36;
+    matches!(datagram.payload, [0x21, _, _, 7, ..]) && datagram.claimed_len == CARP_LEN
+}
+
+/// Whether a packet is too short for the message that its header describes.
+pub fn is_incomplete(datagram: &Datagram<'_>) -> bool {
+    let family = Family::of(datagram.source);
+    !header(datagram.payload).is_ok_and(|(_, header)| header.message_len(family) <= datagram.payload.len())
 }
 
 /// Returns the advert interval that a packet states, in the unit of its own VRRP version and without validating it.

@@ -56,8 +56,11 @@ impl<'a> Balancer<'a> {
             observed.connections = ipvs_connections::read();
         }
 
-        let queries =
-            self.plan.direct_servers.iter().map(|&destination| RouteQuery { destination, vrf: None });
+        let queries = self.plan.direct_servers.iter().map(|&destination| RouteQuery {
+            destination,
+            source: None,
+            vrf: None,
+        });
         for (query, route) in routes::select_all(queries, skips) {
             if let Some(gateway) = route.gateway {
                 observed.gateways.insert(query.destination, gateway);

@@ -21,11 +21,11 @@ mod socket;
 mod test_packets;
 mod vip_probes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
-use vrrpd_model::units::Family;
+use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::doctor::{Check, Observation, Plan};
 use vrrpd_proto::track::Interfaces;
 
@@ -82,12 +82,28 @@ pub fn observe(
         observation.balancer = balancer.finish(&mut skips);
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
+        observation.without_arp_ignore = without_arp_ignore(plan, interfaces);
         observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");
         observation.listeners = listeners::read();
         observation.networkd_files = networkd::files_without_keep_configuration(interfaces);
     }
     observation.skipped = skips.into_list();
     observation
+}
+
+/// The kernel uses the greater of an interface's `arp_ignore` and that of `all`.
+fn without_arp_ignore(plan: &Plan, interfaces: &Interfaces) -> BTreeSet<IfIndex> {
+    let is_zero = |name: &str| {
+        sysctl::read(&format!("net/ipv4/conf/{name}/arp_ignore")).is_ok_and(|value| value == "0")
+    };
+    if !is_zero("all") {
+        return BTreeSet::new();
+    }
+    let mut indexes: BTreeSet<IfIndex> = plan.vips.iter().map(|vip| vip.interface).collect();
+    indexes.retain(|index| {
+        interfaces.by_index(*index).is_some_and(|link| !link.noarp && is_zero(link.name.as_str()))
+    });
+    indexes
 }
 
 fn forwarding() -> BTreeMap<Family, bool> {

@@ -21,7 +21,7 @@ const MAX_LOOKUPS: usize = 50_000;
 
 /// Returns the interface through which `peer` is routed, within `vrf` if that is given.
 pub(super) fn output_interface(peer: IpAddr, vrf: Option<IfIndex>) -> Option<IfIndex> {
-    let query = RouteQuery { destination: peer, vrf };
+    let query = RouteQuery { destination: peer, source: None, vrf };
     interface_of(&look_up(&mut Requests::new().ok()?, query, RouteFlags::empty())?)
 }
 
@@ -69,6 +69,10 @@ fn select(requests: &mut Requests, query: RouteQuery) -> Option<SelectedRoute> {
 fn look_up(requests: &mut Requests, query: RouteQuery, flags: RouteFlags) -> Option<RouteMessage> {
     let mut request = route::lookup(query.destination);
     request.header.flags = flags;
+    if let Some(source) = query.source {
+        request.header.source_prefix_length = request.header.destination_prefix_length;
+        request.attributes.push(RouteAttribute::Source(source.into()));
+    }
     request.attributes.extend(query.vrf.map(|vrf| RouteAttribute::Oif(vrf.get())));
     match requests.get(RouteNetlinkMessage::GetRoute(request)) {
         Ok(RouteNetlinkMessage::NewRoute(route)) => Some(route),

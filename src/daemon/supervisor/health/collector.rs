@@ -6,6 +6,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::health::{Problem, merge};
 use vrrpd_sys::kernel;
+use vrrpd_sys::notify::Mailer;
 
 use super::edits::EditCheck;
 use super::poll::Poll;
@@ -80,6 +81,7 @@ impl Collector {
         config: &StoredConfig,
         reload: &Reload,
         admin: &AdminStore,
+        mailer: &Mailer,
     ) -> Option<(Readers, Vec<Problem>)> {
         if self.current.is_none() {
             if self.next == Readers::default() {
@@ -112,6 +114,7 @@ impl Collector {
         problems.extend(config.errors.problems());
         problems.extend(reload.problem());
         problems.extend(admin.problem());
+        problems.extend(mailer.problem().filter(|_| config.global.warn_on_notify_failure));
         Some((self.current.take()?, merge(problems)))
     }
 

@@ -10,10 +10,12 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 use vrrpd_model::config::MailServer;
 use vrrpd_model::units::{self, Backoff, LogLimit};
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
 use super::envelope::Mail;
 use super::send::send;
 use super::{Alert, Envelope};
+use crate::kernel;
 
 /// Sends email alerts from a background task.
 #[derive(Debug)]
@@ -22,6 +24,8 @@ pub struct Mailer {
     queue: mpsc::Sender<Waiting>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
+    /// The problem of the last attempt to send a mail, if that has failed.
+    failure: watch::Sender<Option<Problem>>,
     /// Rate limit for warnings that the email alert queue is full.
     full: LogLimit<()>,
     started: Instant,
@@ -49,14 +53,21 @@ impl Mailer {
     pub fn start(envelope: Envelope) -> Self {
         let (queue, waiting) = mpsc::channel(Self::MAX_WAITING);
         let (stopping, stops) = watch::channel(false);
-        let task = tokio::spawn(deliver_all(waiting, stops));
+        let failure = watch::Sender::new(None);
+        let task = tokio::spawn(deliver_all(waiting, stops, failure.clone()));
         let (full, started) = (LogLimit::new(Self::FULL_LOG_INTERVAL), Instant::now());
-        Self { envelope, queue, stopping, task, full, started }
+        Self { envelope, queue, stopping, task, failure, full, started }
+    }
+
+    /// Returns the health problem if the last attempt to send a mail since the last reload has failed.
+    pub fn problem(&self) -> Option<Problem> {
+        self.failure.borrow().clone()
     }
 
     /// Applies new SMTP settings to later alerts. Queued alerts keep the old settings.
     pub fn reload(&mut self, envelope: Envelope) {
         self.envelope = envelope;
+        self.failure.send_replace(None);
     }
 
     /// Queues an alert. Does nothing if no server or no recipient is configured.
@@ -87,9 +98,13 @@ impl Mailer {
     }
 }
 
-async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, mut stops: watch::Receiver<bool>) {
+async fn deliver_all(
+    mut queue: mpsc::Receiver<Waiting>,
+    mut stops: watch::Receiver<bool>,
+    failure: watch::Sender<Option<Problem>>,
+) {
     while let Some(waiting) = queue.recv().await {
-        if !deliver(waiting, &mut stops).await {
+        if !deliver(waiting, &mut stops, &failure).await {
             break;
         }
     }
@@ -100,18 +115,28 @@ async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, mut stops: watch::Recei
 
 /// Retries one email alert until it is accepted or abandoned. Returns whether to continue with the next
 /// alert.
-async fn deliver(waiting: Waiting, stops: &mut watch::Receiver<bool>) -> bool {
+async fn deliver(
+    waiting: Waiting,
+    stops: &mut watch::Receiver<bool>,
+    failure: &watch::Sender<Option<Problem>>,
+) -> bool {
     let Waiting { mut mail, server, step_timeout, since } = waiting;
     let mut backoff = Backoff::RETRY;
     loop {
         let error = match send(&server, step_timeout, &mut mail).await {
             Ok(()) => {
                 info!("SMTP alert successfully sent.");
+                failure.send_replace(None);
                 return true;
             }
             Err(error) => error,
         };
         let (host, port, stopping) = (&server.host, server.port, *stops.borrow());
+        failure.send_modify(|failure| {
+            let since = failure.as_ref().map_or_else(kernel::now, Problem::since);
+            let cause = format_args!("Cannot deliver an alert mail to [{host}]:{port}: {error}");
+            *failure = Some(Problem::new(Code::MailFailed, ObjectKind::Node, host, since, cause));
+        });
         if !error.is_temporary() {
             warn!("SMTP alert dropped: mail server [{host}]:{port} rejected it: {error}");
             return true;

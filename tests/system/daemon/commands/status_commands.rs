@@ -201,9 +201,9 @@ fn commands_show_the_valid_names_and_all_vips_of_a_named_instance() {
         lab.wait(LIMIT, "the node holds the VIPs", || node.has_address("10.0.0.101/24"));
 
         for (arguments, status, expected) in [
-            (&["status", "10.0.0.101"][..], 0, "VIPs of VI_1: 10.0.0.100/24, 10.0.0.101/24"),
+            (&["status", "10.0.0.101"][..], 0, "VIPs of web: 10.0.0.100/24, 10.0.0.101/24"),
             (&["maintenance", "on"], 2, "or use `--all`"),
-            (&["switchover", "lb2"], 2, "Valid names: VI_1. `--all` selects all instances"),
+            (&["switchover", "lb2"], 2, "Valid names: web. `--all` selects all instances"),
         ] {
             let (code, output) = run_command(&node, arguments);
             assert!(code == Some(status) && output.contains(expected), "{arguments:?}: {code:?} {output}");

@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::harness::capture::Capture;
+use crate::harness::cli::run_command;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
@@ -211,6 +212,19 @@ fn a_rejected_recipient_does_not_affect_the_others() {
         lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         drop(node);
     });
+}
+
+#[test]
+fn a_mail_that_cannot_be_delivered_is_a_problem_until_one_is() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let lab = Lab::new(1);
+    let node = start(&lab, "smtp_alert", &[]);
+    let status = || run_command(&node, &["status", "--check"]).1;
+    lab.wait(LIMIT * 5, "the problem appears", || status().starts_with("WARNING - mail_failed"));
+    let _relay = Relay::start(&lab, Behavior::Usual);
+    lab.wait(LIMIT * 5, "the problem ends", || status().starts_with("OK"));
 }
 
 /// Tests that run alone, because they allow an advert to be only 150 ms late.

@@ -144,6 +144,15 @@ fn the_commands_of_firewalld_and_ufw_are_suggested_where_their_chains_exist() {
 }
 
 #[test]
+fn the_ufw_rule_for_a_unicast_peer_allows_only_vrrp() {
+    let site = Site::new((V3Unicast, &[]));
+    let chains =
+        "chain INPUT { type filter hook input priority 0; policy drop; }; chain ufw-before-input { };";
+    site.shell(1, &format!("nft 'table ip filter {{ {chains} }}'"));
+    site.expect(1, &[WOULD_BE_DROPPED]).assert_mentions("ufw allow from 10.0.0.2 proto vrrp");
+}
+
+#[test]
 fn disabled_ipv6_is_suggested_as_the_cause_of_dropped_adverts() {
     let site = Site::new((V3Ipv6, &[]));
     site.shell(2, "sysctl net.ipv6.conf.eth0.disable_ipv6=1");

@@ -6,5 +6,6 @@ mod clients;
 mod healthy;
 mod host_network;
 mod migration;
+mod other_software;
 mod side_effects;
 mod site;
