@@ -248,7 +248,7 @@ pub static READING: &[Lint] = &[
         code: "remark",
         title: "a setting may not work as intended",
         why: "The configuration runs and `-t` passes, but the setting has an effect that is easy to overlook.",
-        example: "vrrp_script chk {\n    script \"pgrep nginx && pgrep php\"\n}",
+        example: "vrrp_script chk {\n    script \"/usr/bin/pgrep nginx > /dev/null\"\n}",
         remedy: "Change the setting if the effect that the message describes is not intended.",
     },
     Lint {
