@@ -14,7 +14,7 @@ pub(in crate::cli) struct CheckArgs {
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<OsString>,
     /// Also check the files against each other, as the nodes of one cluster. NAME=FILE names a node and selects its @NAME
-    /// lines. A single FILE is compared as all the nodes that it names
+    /// lines. With a single FILE, compare the nodes that its @NAME lines name
     #[arg(long, requires = "files")]
     cluster: bool,
     /// Exit with status 5 if a problem with this code is found; `failover` matches the warnings that predict an

@@ -13,16 +13,20 @@ use crate::cli::{Outcome, duration};
 pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
-    /// With preemption or fast_handover, and no services, the other node takes over before this one releases the VIPs.
-    /// Established TCP connections to this node break and may hang, unless the instance has drain_connections. The VIPs stay
-    /// on the other node until it stops advertising, resigns or lowers its priority, the time given with --for has passed, or
-    /// this host reboots.
+    /// If the instance uses preemption or fast_handover, the other node takes over before this node releases the VIPs. That
+    /// does not apply to an instance with services. Established TCP connections to this node break and may hang, unless the
+    /// instance has drain_connections.
+    ///
+    /// This node then does not preempt the new master. That hold ends when the new master stops advertising, resigns or
+    /// lowers its priority. It also ends with --back or `maintenance off`, after the time given with --for, or when this host
+    /// reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop here or to start there.
     ///
-    /// With client_probe, the command then waits until the probe gets an answer from the new master. Without one, the exit
-    /// status is 1, and the move is undone if the earlier state is known to be good. --back is verified only with `nodes`.
+    /// With client_probe, the command then waits until the probe gets an answer from the new master. If the probe gets no
+    /// answer, the exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is
+    /// healthy. --back is verified only with `nodes`.
     Switchover {
         #[command(flatten)]
         instances: Instances,
@@ -32,8 +36,8 @@ pub(in crate::cli) enum CommandArgs {
         /// Undo a switchover that was made on this node. With nopreempt, run switchover on the other node instead
         #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
         back: bool,
-        /// Release the VIPs immediately, which is faster but leaves a gap. Without fast_handover, this is implied
-        /// with nopreempt and for the address owner
+        /// Release the VIPs immediately, which is faster but leaves a gap. An instance with nopreempt or priority 255
+        /// always does so, unless it has fast_handover
         #[arg(long)]
         release: bool,
         /// Continue even if the other node's health checks seem to be failing, or a service fails to stop
@@ -55,13 +59,13 @@ pub(in crate::cli) enum CommandArgs {
     /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
     /// priority indicates failing health checks, or if a service fails to stop here or to start there.
     ///
-    /// With client_probe, `on` then waits until the probe gets an answer from the new master. Without one, the exit status is 1,
-    /// and the move is undone if the earlier state is known to be good. With drain_connections, the command finally waits until
-    /// this node's TCP connections have ended.
+    /// With client_probe, `on` then waits until the probe gets an answer from the new master. If the probe gets no answer, the
+    /// exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is healthy. With
+    /// drain_connections, the command finally waits until this node's TCP connections have ended.
     ///
-    /// `off` lets the instances take part in elections again. With `nodes`, it needs --force if that would cause a split
-    /// brain or drop a VIP. With `nodes` and client_probe, it waits if this node is about to preempt, and verifies that move
-    /// in the same way.
+    /// `off` lets the instances take part in elections again. If the configuration has a `nodes` line, `off` is refused when
+    /// it would cause a split brain or drop a VIP; --force overrides that. With `nodes` and client_probe, `off` also waits if
+    /// this node is about to preempt, and verifies that move in the same way.
     Maintenance {
         /// Whether to enter or leave maintenance
         #[arg(value_name = "MODE")]
@@ -80,7 +84,7 @@ pub(in crate::cli) enum CommandArgs {
         /// Release the VIPs immediately, which is faster but leaves a gap and drains no connection
         #[arg(long)]
         release: bool,
-        /// Enter maintenance even if no node takes over, its health checks seem to be failing, or a service fails
+        /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a service fails
         #[arg(long)]
         force: bool,
         /// Do not wait for a client probe to verify the move. Implied by --force
@@ -105,7 +109,7 @@ pub(in crate::cli) enum CommandArgs {
         /// as SIGHUP does
         #[arg(long)]
         force: bool,
-        /// For service managers: reload the daemon with this PID, by SIGHUP if its control socket is disabled
+        /// For service managers: reload the daemon that has this PID. If its control socket is disabled, send SIGHUP instead
         #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
         main_pid: Option<i32>,
         /// Print JSON
@@ -136,7 +140,7 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Confirm manually that nodes have been fenced
     ///
-    /// Use this when a fence agent fails, on any of the other nodes. The services start elsewhere immediately, so make sure that
+    /// If a fence agent fails, run this command on any other node. The services start elsewhere immediately, so make sure that
     /// the machines really are powered off.
     Fenced {
         /// Node names, as in the `fence` blocks

@@ -52,7 +52,7 @@ pub(super) enum Subcommand {
     ///
     /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
     /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,
-    /// interface-is-port, subnet-route-displaced, no-replies, real-server-off-link, udp-flows-stuck and
+    /// interface-is-port, subnet-route-displaced, replies-diverted, no-replies, real-server-off-link, udp-flows-stuck and
     /// no-vip.
     /// `vrrpd explain CODE` describes one.
     ///

@@ -50,8 +50,8 @@ pub enum Query {
     /// reports split brain, instances without a master or a standby, differences between the running configurations, and nodes
     /// that are in maintenance or do not reply.
     ///
-    /// The exit status is 0 if nothing is wrong, 1 if there is a warning, 2 if a VIP is on two nodes, on none or on a
-    /// failing node, and 3 if the daemon cannot be asked, has no `nodes` line, or for a usage error.
+    /// The exit status is 0 if nothing is wrong, 1 if there is a warning, and 2 if a VIP is on two nodes, on no node or on a
+    /// failing node. It is 3 for a usage error, or if the daemon is unreachable or has no `nodes` line.
     Nodes {
         /// Print JSON
         #[arg(long)]
@@ -71,8 +71,9 @@ pub enum Query {
     /// Wait until an instance reaches a state
     ///
     /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. `served` means that this node is
-    /// MASTER or receives adverts from one, even a failing one. `settled` also requires that there is no maintenance or
-    /// switchover hold, no FAULT except from a check with `selects_role`, and that all notify scripts have finished.
+    /// MASTER or receives adverts from one, even a failing one. `settled` requires `served`, and that all notify scripts
+    /// have finished. The instance must also not be in maintenance, in a switchover hold or in FAULT. A FAULT from a check with
+    /// `selects_role` is allowed.
     /// `verified` means that a `client_probe` succeeds, on this node or on one in the `nodes` line. The command also waits
     /// for vrrpd to start, and exits with status 3 if it does not.
     Wait {

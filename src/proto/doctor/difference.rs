@@ -67,7 +67,8 @@ impl Difference {
                 explanation: "The node receives no unicast adverts at an address that it does not have. keepalived \
                               2.2 keeps such an instance in FAULT, so the site works, but without a standby. vrrpd \
                               and keepalived 2.4 become MASTER beside the other node.",
-                remedy: "Set `unicast_src_ip` to this node's own address, and list the other nodes in `unicast_peer`.",
+                remedy: "If the address belongs to this node, add it to the interface. Otherwise set `unicast_src_ip` to this \
+                         node's own address, and list the other nodes in `unicast_peer`.",
             },
             Self::ScriptNamesKeepalived => Definition {
                 name: "script-names-keepalived",

@@ -170,7 +170,7 @@ impl Code {
                 "no_master",
                 Critical,
                 "VIP on no node",
-                "Run `vrrpd status` on each node to see why it is not MASTER, and repair any one of them.",
+                "Run `vrrpd status` on each node to see why it is not MASTER. Repairing one node is enough.",
             ),
             Self::MasterFailing => (
                 "master_failing",
@@ -183,7 +183,7 @@ impl Code {
                 "client_probe_failed",
                 Critical,
                 "Client probe failing",
-                "Follow the probe's error. If the connection is refused or times out, check on the MASTER that the \
+                "The next step depends on the probe's error. If the connection is refused or times out, check on the MASTER that the \
                  service listens on the VIP and that the firewall accepts its port. If the response is wrong or late, \
                  check the service's backends. If clients are served, check the firewall and the routes of the node \
                  that probes.",
@@ -491,8 +491,8 @@ impl Code {
                 Warning,
                 "System call blocked",
                 "The usual cause is a system library or NSS module that is newer than vrrpd, so report the call number as \
-                 a bug. If something fails, set `seccomp off` in `global_defs` and run `vrrpd reload`, but not for `execve` \
-                 or `ptrace`, which no library needs.",
+                 a bug. If something fails, set `seccomp off` in `global_defs` and run `vrrpd reload`. Do not disable the \
+                 filter if the blocked call is `execve` or `ptrace`, because no library needs those calls.",
             ),
         };
         Definition { name, severity, title, remedy }
