@@ -54,6 +54,7 @@ from_suite() (
         -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 -o Acquire::Languages=none
         -o Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false)
     apt-get() { command apt-get "${options[@]}" "$@"; }
+    # shellcheck disable=SC2317 # The callers of this function use it.
     apt-cache() { command apt-cache "${options[@]}" "$@"; }
     apt-get -qq --error-on=any update
     "${@:2}"
