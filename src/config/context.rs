@@ -7,10 +7,10 @@ use vrrpd_host::{Host, IprouteDirs};
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
-use super::impact::Impact;
+use super::enforcement::Enforcement;
 use super::omitted_scripts::OmittedScripts;
-use super::problem::Problems;
 use super::problem_kind::ProblemKind;
+use super::problems::Problems;
 use super::text::{Lines, Position};
 
 /// The state that keyword parsers and validators share.
@@ -117,26 +117,36 @@ impl Context<'_> {
         self.problems.add(position, ProblemKind::Adjusted { keyword, what: what.into() });
     }
 
-    /// Like [`Self::adjusted`], with [`Impact::Harmless`].
-    pub(crate) fn harmless(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
-        self.adjusted_with(Impact::Harmless, position, keyword, what);
+    /// Like [`Self::adjusted`], with [`Enforcement::WarnOnly`].
+    pub(crate) fn adjusted_with_warning(
+        &mut self,
+        position: Position,
+        keyword: &'static str,
+        what: impl Into<String>,
+    ) {
+        self.adjusted_with(Enforcement::WarnOnly, position, keyword, what);
     }
 
-    /// Like [`Self::adjusted`], with [`Impact::Tolerable`].
-    pub(crate) fn tolerable(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
-        self.adjusted_with(Impact::Tolerable, position, keyword, what);
+    /// Like [`Self::adjusted`], with [`Enforcement::RejectsReload`].
+    pub(crate) fn adjusted_rejecting_reload(
+        &mut self,
+        position: Position,
+        keyword: &'static str,
+        what: impl Into<String>,
+    ) {
+        self.adjusted_with(Enforcement::RejectsReload, position, keyword, what);
     }
 
-    /// Like [`Self::adjusted`], with any impact. The configuration test (`-t`) fails regardless, as keepalived's does.
+    /// Like [`Self::adjusted`], with any [`Enforcement`]. The configuration test (`-t`) fails regardless, as keepalived's does.
     pub(crate) fn adjusted_with(
         &mut self,
-        impact: Impact,
+        enforcement: Enforcement,
         position: Position,
         keyword: &'static str,
         what: impl Into<String>,
     ) {
         let problem = ProblemKind::Adjusted { keyword, what: what.into() };
-        self.problems.add_with_impact(position, problem, None, impact);
+        self.problems.add_with_enforcement(position, problem, None, enforcement);
     }
 
     /// Reports a warning about a keyword that does not make the configuration test (`-t`) fail.

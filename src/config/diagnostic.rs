@@ -2,24 +2,29 @@
 
 use vrrpd_model::text::may_contain_arguments;
 
-use crate::impact::Impact;
+use crate::disclosure::{Disclosure, is_keyword};
+use crate::enforcement::Enforcement;
 use crate::problem::{Classification, Problem};
-use crate::secrets::{Disclosure, MASK, is_keyword};
+use crate::secrets::MASK;
 
 /// A configuration problem, with what may be shown of it.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigDiagnostic<'r> {
     problem: &'r Problem,
-    impact: Impact,
+    enforcement: Enforcement,
     disclosure: &'r Disclosure,
 }
 
 impl<'r> ConfigDiagnostic<'r> {
-    /// A problem without a classification counts as harmful and secret.
+    /// A problem without a classification fails the check, rejects a reload and counts as secret.
     pub(crate) fn new(problem: &'r Problem, classification: Option<&'r Classification>) -> Self {
         match classification {
-            Some(known) => Self { problem, impact: known.impact, disclosure: &known.disclosure },
-            None => Self { problem, impact: Impact::Harmful, disclosure: &Disclosure::CodeOnly },
+            Some(known) => Self { problem, enforcement: known.enforcement, disclosure: &known.disclosure },
+            None => Self {
+                problem,
+                enforcement: Enforcement::FailsCheckAndReload,
+                disclosure: &Disclosure::CodeOnly,
+            },
         }
     }
 
@@ -28,14 +33,20 @@ impl<'r> ConfigDiagnostic<'r> {
         self.problem
     }
 
-    /// See [`Reading::harmful_problems`](crate::Reading::harmful_problems).
+    /// Whether the daemon rejects a reload that adds the problem.
+    pub fn rejects_reload(&self) -> bool {
+        self.enforcement.rejects_reload()
+    }
+
+    /// The same as [`Self::rejects_reload`].
+    #[deprecated(note = "use `rejects_reload`")]
     pub fn is_harmful(&self) -> bool {
-        self.impact.rejects_reload()
+        self.rejects_reload()
     }
 
     /// Whether the node does not do what the author of the configuration evidently meant.
     pub fn fails_check(&self) -> bool {
-        self.impact.fails_check()
+        self.enforcement.fails_check()
     }
 
     /// Whether only the code of the problem is public.

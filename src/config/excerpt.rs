@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use vrrpd_model::units::any_bytes::readable;
 
-use super::secrets::{HIDDEN, arguments, command_arguments_start, mask, secret_start, takes_command};
+use super::disclosure::takes_command;
+use super::secrets::{HIDDEN, arguments, command_arguments_start, mask, secret_start};
 use super::text::{Physical, is_blank};
 
 /// A source line and the byte range that a problem refers to.

@@ -11,7 +11,7 @@ use vrrpd_model::config::virtual_server::{Checker, Service};
 use vrrpd_model::config::{GlobalDefs, Model, VirtualServer};
 
 use crate::draft::Located;
-use crate::problem::Problems;
+use crate::problems::Problems;
 use crate::text::{Lines, offset};
 
 /// A configuration whose virtual servers are kept elsewhere, so that a reload need not parse or decode the

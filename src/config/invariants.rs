@@ -10,7 +10,8 @@ use vrrpd_host::Offline;
 use vrrpd_model::config::Model;
 
 use super::incremental::KnownBlocks;
-use super::problem::Problems;
+use super::problem::classify;
+use super::problems::Problems;
 use super::read::read_from;
 use super::source;
 use super::source::memory::Memory;
@@ -34,7 +35,8 @@ pub fn lines_have_places(bytes: &[u8]) {
             assert!(!physical.text.contains('\n'), "{position:?}: {physical:?}");
         }
     }
-    for problem in problems.into_problems(&lines) {
+    let (problems, _) = classify(&problems, &lines);
+    for problem in problems {
         assert!(!problem.to_string().is_empty());
     }
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use super::incremental::KnownBlocks;
-use super::problem::{Problem, Problems, warning};
+use super::problem::{Problem, warning};
+use super::problems::Problems;
 use super::source::{self, FileSource};
 use super::text::{Lines, Position};
 use super::tree::{Statement, Tree};

@@ -1,6 +1,5 @@
-//! Configuration problems as shown to users, and their collection during reading.
+//! Configuration problems as shown to users.
 
-use std::collections::HashSet;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,11 +7,13 @@ use std::sync::Arc;
 use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
+use super::disclosure::{Disclosure, Source};
+use super::enforcement::Enforcement;
 use super::excerpt::Excerpt;
-use super::impact::Impact;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
-use super::secrets::{Disclosure, HIDDEN, Source, mask, takes_secret};
+use super::problems::{Problems, Recorded};
+use super::secrets::{HIDDEN, mask, takes_secret};
 use super::text::{Lines, Position};
 use super::variable_hint;
 
@@ -103,174 +104,28 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Maximum number of configuration problems that are stored unconditionally.
-const MAX_PROBLEMS: usize = 10_000;
-
-/// A recorded problem with its position and an optional labelled second position.
-#[derive(Debug)]
-struct Recorded {
-    position: Position,
-    kind: ProblemKind,
-    related: Option<(Position, &'static str)>,
-    /// The keyword of the statement that has the problem, if it is known.
-    keyword: Option<&'static str>,
-    impact: Impact,
-}
-
 /// What is known about a [`Problem`] besides its fields, which are stable API.
 #[derive(Clone, Debug)]
 pub(super) struct Classification {
-    pub(super) impact: Impact,
+    pub(super) enforcement: Enforcement,
     pub(super) disclosure: Disclosure,
 }
 
-/// Collects problems while a configuration is read.
-#[derive(Debug, Default)]
-pub(super) struct Problems {
-    found: Vec<Recorded>,
-    /// Number of problems added, including those that were not stored.
-    added: usize,
-    consequences: HashSet<Consequence>,
-    impacts: HashSet<Impact>,
-    /// The keywords that have a problem with their arguments.
-    invalid_keywords: HashSet<&'static str>,
-    /// The logical lines whose values are secret according to the keyword tables.
-    secret_lines: HashSet<u32>,
-}
-
-impl Problems {
-    /// Records a configuration problem. After [`MAX_PROBLEMS`], only problems with a new [`Consequence`] or
-    /// [`Impact`] are stored, so that a file of garbage cannot exhaust memory.
-    pub(super) fn add(&mut self, position: Position, kind: ProblemKind) {
-        self.add_related(position, kind, None);
-    }
-
-    /// Keeps the values on the line of `position` out of public messages.
-    pub(super) fn mark_secret(&mut self, position: Position) {
-        self.secret_lines.insert(position.line);
-    }
-
-    /// Whether part of the text could not be read. Other problems may then be spurious.
-    pub(super) fn is_incomplete(&self) -> bool {
-        self.consequences.contains(&Consequence::ReadInPart)
-    }
-
-    /// Returns the phrase for a block without a value for `keyword`, whose line may have been rejected.
-    pub(super) fn describe_missing(&self, keyword: &str) -> String {
-        let valid = if self.invalid_keywords.contains(keyword) { " valid" } else { "" };
-        format!("has no{valid} `{keyword}`")
-    }
-
-    pub(super) fn count(&self) -> usize {
-        self.added
-    }
-
-    /// Adds a problem with a labelled second position.
-    pub(super) fn add_related(
-        &mut self,
-        position: Position,
-        kind: ProblemKind,
-        related: Option<(Position, &'static str)>,
-    ) {
-        self.record(Recorded { position, impact: Impact::of(&kind), kind, related, keyword: None });
-    }
-
-    /// Like [`Self::add_related`], for a problem that does not have the usual impact of its kind.
-    pub(super) fn add_with_impact(
-        &mut self,
-        position: Position,
-        kind: ProblemKind,
-        related: Option<(Position, &'static str)>,
-        impact: Impact,
-    ) {
-        self.record(Recorded { position, kind, related, keyword: None, impact });
-    }
-
-    /// Adds a problem with the arguments of `keyword`, so that its message can name the keyword.
-    pub(super) fn add_for_keyword(
-        &mut self,
-        position: Position,
-        kind: ProblemKind,
-        keyword: &'static str,
-        impact: Impact,
-    ) {
-        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), impact });
-    }
-
-    fn record(&mut self, found: Recorded) {
-        self.added += 1;
-        self.invalid_keywords.extend(found.keyword);
-        let consequence = found.kind.consequence();
-        let is_new_consequence = self.consequences.insert(consequence);
-        let is_new_impact = self.impacts.insert(found.impact);
-        if is_new_consequence || is_new_impact || self.found.len() < MAX_PROBLEMS {
-            self.found.push(found);
-        }
-    }
-
-    /// Refines each reference to an undefined block that follows it. `definition` gets the block's kind and name.
-    pub(super) fn find_later_definitions(
-        &mut self,
-        definition: impl Fn(&'static str, &str) -> Option<Position>,
-    ) {
-        for found in &mut self.found {
-            if let ProblemKind::Undefined { kind, name, .. } = &found.kind
-                && let Some(position) = definition(kind, name).filter(|position| *position > found.position)
-            {
-                found.kind = ProblemKind::DefinedLater { kind, name: name.clone() };
-                found.related = Some((position, "defined here"));
-            }
-        }
-    }
-
-    /// Adds the problems that another stage of reading the configuration has collected.
-    pub(super) fn absorb(&mut self, other: Self) {
-        self.added += other.added - other.found.len();
-        self.secret_lines.extend(other.secret_lines);
-        for found in other.found {
-            self.record(found);
-        }
-    }
-
-    /// Returns the sorted numbers of all lines that a problem refers to, or `None` if some problems were not
-    /// stored.
-    pub(super) fn lines(&self) -> Option<Vec<u32>> {
-        let found = self.found.iter().flat_map(|found| {
-            let related = found.related.map(|(position, _)| position.line);
-            [found.position.line].into_iter().chain(related)
-        });
-        let mut lines: Vec<u32> = found.collect();
-        lines.sort_unstable();
-        (self.added == self.found.len()).then_some(lines)
-    }
-
-    /// Returns all problems in input order.
-    pub(super) fn into_problems(self, lines: &Lines) -> Vec<Problem> {
-        self.into_classified(lines).0
-    }
-
-    /// Keeps only the read errors of an incomplete text. Other problems may be caused by the missing part.
-    pub(super) fn retain_read_errors(&mut self) {
-        self.found.retain(|found| {
-            matches!(found.kind.consequence(), Consequence::ReadInPart | Consequence::IncludeFailed)
-        });
-    }
-
-    /// Returns all problems in input order, and the classification of each.
-    pub(super) fn into_classified(mut self, lines: &Lines) -> (Vec<Problem>, Vec<Classification>) {
-        self.found.sort_by_key(|found| found.position);
-        let classify = |found: &Recorded| {
-            let problem = problem(lines, found)?;
-            let source = Source {
-                line: problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line),
-                keyword: found.keyword,
-                is_secret: self.secret_lines.contains(&found.position.line),
-            };
-            let disclosure = Disclosure::of(&found.kind, &source);
-            Some((problem, Classification { impact: found.impact, disclosure }))
+/// Returns the problems in input order as users see them, and the classification of each.
+pub(super) fn classify(found: &Problems, lines: &Lines) -> (Vec<Problem>, Vec<Classification>) {
+    let (mut problems, mut classifications) = (Vec::new(), Vec::new());
+    for recorded in found.in_input_order() {
+        let Some(problem) = problem(lines, recorded) else { continue };
+        let source = Source {
+            line: problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line),
+            keyword: recorded.keyword,
+            is_secret: found.is_secret(recorded.position),
         };
-        self.found.iter().filter_map(classify).unzip()
+        let disclosure = Disclosure::of(&recorded.kind, &source);
+        classifications.push(Classification { enforcement: recorded.enforcement, disclosure });
+        problems.push(problem);
     }
+    (problems, classifications)
 }
 
 fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {

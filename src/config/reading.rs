@@ -5,8 +5,9 @@ use vrrpd_model::config::Model;
 use super::consequence::{Class, Consequence};
 use super::diagnostic::ConfigDiagnostic;
 use super::incremental::Origin;
-use super::problem::{Classification, Problem, Problems};
+use super::problem::{Classification, Problem, classify};
 use super::problem_kind::ProblemKind;
+use super::problems::Problems;
 use super::source::Sources;
 use super::text::Lines;
 
@@ -90,7 +91,7 @@ impl<M> Reading<M> {
     /// because other problems may be caused by the missing text.
     pub(super) fn incomplete(mut problems: Problems, lines: &Lines) -> Self {
         problems.retain_read_errors();
-        let (problems, classifications) = problems.into_classified(lines);
+        let (problems, classifications) = classify(&problems, lines);
         Self { classifications, ..Self::new(None, problems, false, false) }
     }
 
@@ -112,7 +113,7 @@ impl<M> Reading<M> {
     /// Returns the problems with which a reload is rejected if they are new: disabled scripts, and errors other than
     /// those that only report a default or a setting that cannot apply.
     pub fn harmful_problems(&self) -> impl Iterator<Item = &Problem> {
-        self.diagnostics().filter(ConfigDiagnostic::is_harmful).map(|diagnostic| diagnostic.problem())
+        self.diagnostics().filter(ConfigDiagnostic::rejects_reload).map(|diagnostic| diagnostic.problem())
     }
 
     /// Returns the problems with the forms in which the daemon may show them. This is not stable API.

@@ -7,7 +7,7 @@ use vrrpd_model::config::Command;
 
 use super::incremental::KnownBlocks;
 use super::keyword;
-use super::problem::Problems;
+use super::problems::Problems;
 use super::request::Request;
 use super::source::{self, Disk};
 use super::text::Lines;

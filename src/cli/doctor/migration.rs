@@ -159,7 +159,7 @@ impl Search<'_> {
             {
                 (
                     Difference::ForeignSource,
-                    "is not an address of this host; unlike keepalived 2.2, vrrpd starts the instance, which can become a second MASTER",
+                    "is not an address of this host; if the interface has another address, vrrpd starts the instance, unlike keepalived 2.2, and it can become a second MASTER",
                 )
             }
             ("global_defs", "vrrp_strict")
@@ -362,7 +362,7 @@ impl Search<'_> {
             }
         }
 
-        for diagnostic in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
+        for diagnostic in reading.diagnostics().filter(ConfigDiagnostic::rejects_reload) {
             let problem = diagnostic.problem();
             if !self.is_left_out(problem)
                 && let Some(lint) = lint::find(problem.code)

@@ -40,7 +40,7 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Line
     }
 
     if !is_first && !is_link_local(address) {
-        line.harmless(
+        line.adjusted_with_warning(
             line.position(),
             "lists this address for a second interface, which keepalived 2.4 ignores",
         );
@@ -231,7 +231,7 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
         return Err(expected(word, "a label of 1 to 15 characters"));
     }
     if address.prefix.family() == Family::V6 {
-        line.harmless(word.position, "ignores `label` on an IPv6 address");
+        line.adjusted_with_warning(word.position, "ignores `label` on an IPv6 address");
         return Ok(());
     }
     address.label = Some(word.to_string());
@@ -249,7 +249,7 @@ fn peer(address: &mut VirtualAddress, word: &Word, prefix_given: bool, line: &mu
         return line.report(word.position, ProblemKind::Expected { want, found: word.to_string(), instead });
     };
     if prefix_given {
-        line.harmless(
+        line.adjusted_with_warning(
             line.position(),
             "ignores the prefix length of an address with `peer`; a host prefix is used",
         );
@@ -274,14 +274,17 @@ fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, 
         return Err(expected(word, "no broadcast address on an IPv6 address"));
     };
     if address.peer.is_some() {
-        line.harmless(word.position, "ignores the broadcast address of an address with `peer`");
+        line.adjusted_with_warning(word.position, "ignores the broadcast address of an address with `peer`");
         return Ok(());
     }
     let length = address.prefix.length();
     let hosts = u32::MAX.checked_shr(u32::from(length)).unwrap_or(0);
     address.broadcast = match &**word {
         "+" | "-" if length > 30 => {
-            line.harmless(word.position, "ignores the broadcast address if the prefix length is above 30");
+            line.adjusted_with_warning(
+                word.position,
+                "ignores the broadcast address if the prefix length is above 30",
+            );
             None
         }
         "+" => Some(Ipv4Addr::from_bits(own.to_bits() | hosts)),

@@ -171,7 +171,7 @@ impl BfdDraft {
         let default_ttl = if neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { u8::MAX };
         let expected = ttl.map_or(default_ttl, NonZeroU8::get);
         if let Some(hops) = max_hops.as_ref().filter(|hops| hops.value > expected) {
-            context.tolerable(
+            context.adjusted_rejecting_reload(
                 hops.position,
                 "max_hops",
                 format!("is greater than the TTL; {expected} is used"),
@@ -232,7 +232,7 @@ fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected>
     let read = decimal(word, 3).filter(|read| fits(read.micros));
     let read = read.ok_or_else(|| expected(word, format!("{low} to {HIGH} milliseconds")))?;
     if read.rounded {
-        line.harmless(word.position, "has more than 3 decimal places; the value is rounded");
+        line.adjusted_with_warning(word.position, "has more than 3 decimal places; the value is rounded");
     }
     Ok(Duration::from_nanos(read.micros.unsigned_abs()))
 }

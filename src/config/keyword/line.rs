@@ -13,7 +13,7 @@ use super::number::{decimal, integer, leading_integer};
 use super::script::{command, command_line, find_shell_syntax, looks_like_argument};
 use crate::context::Context;
 use crate::draft::Located;
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::problem_kind::ProblemKind;
 use crate::source::lookalike_in_command;
 use crate::text::{Position, Word};
@@ -89,12 +89,12 @@ impl<'l, 'c> Line<'l, 'c> {
 
     /// Reports a problem without rejecting the line.
     pub(super) fn report(&mut self, position: Position, problem: ProblemKind) {
-        self.report_with(Impact::of(&problem), position, problem);
+        self.report_with(Enforcement::of(&problem), position, problem);
     }
 
-    /// Like [`Self::report`], for a problem that does not have the usual impact of its kind.
-    pub(super) fn report_with(&mut self, impact: Impact, position: Position, problem: ProblemKind) {
-        self.context.problems.add_for_keyword(position, problem, self.keyword, impact);
+    /// Like [`Self::report`], for a problem that is not enforced as its kind usually is.
+    pub(super) fn report_with(&mut self, enforcement: Enforcement, position: Position, problem: ProblemKind) {
+        self.context.problems.add_for_keyword(position, problem, self.keyword, enforcement);
     }
 
     pub(super) fn reject(&mut self, rejected: Rejected) {
@@ -103,7 +103,7 @@ impl<'l, 'c> Line<'l, 'c> {
 
     /// Like [`Self::reject`], if the node works as intended without the line.
     pub(super) fn tolerate(&mut self, rejected: Rejected) {
-        self.report_with(Impact::Tolerable, rejected.position, rejected.problem);
+        self.report_with(Enforcement::RejectsReload, rejected.position, rejected.problem);
     }
 
     /// Runs `parser` on the line and reports the error that it returns, if any.
@@ -132,15 +132,15 @@ impl<'l, 'c> Line<'l, 'c> {
         self.report(position, ProblemKind::Adjusted { keyword: self.keyword, what: what.into() });
     }
 
-    /// Like [`Self::adjusted`], with [`Impact::Tolerable`].
-    pub(super) fn tolerable(&mut self, position: Position, what: impl Into<String>) {
+    /// Like [`Self::adjusted`], with [`Enforcement::RejectsReload`].
+    pub(super) fn adjusted_rejecting_reload(&mut self, position: Position, what: impl Into<String>) {
         let problem = ProblemKind::Adjusted { keyword: self.keyword, what: what.into() };
-        self.report_with(Impact::Tolerable, position, problem);
+        self.report_with(Enforcement::RejectsReload, position, problem);
     }
 
-    /// Like [`Self::adjusted`], with [`Impact::Harmless`].
-    pub(super) fn harmless(&mut self, position: Position, what: impl Into<String>) {
-        self.context.harmless(position, self.keyword, what);
+    /// Like [`Self::adjusted`], with [`Enforcement::WarnOnly`].
+    pub(super) fn adjusted_with_warning(&mut self, position: Position, what: impl Into<String>) {
+        self.context.adjusted_with_warning(position, self.keyword, what);
     }
 
     /// Warns about a part of the line that is ignored without changing the behaviour.
@@ -178,8 +178,12 @@ impl<'l, 'c> Line<'l, 'c> {
         let instead = "the leading number is used";
         // Any other suffix may be a mistyped digit, or a unit that is not applied.
         let suffix = word.trim_start_matches(|c: char| c == '-' || c.is_ascii_digit());
-        let impact = if matches!(suffix, ";" | "," | "s") { Impact::Tolerable } else { Impact::Harmful };
-        self.report_with(impact, word.position, ProblemKind::Expected { want, found, instead });
+        let enforcement = if matches!(suffix, ";" | "," | "s") {
+            Enforcement::RejectsReload
+        } else {
+            Enforcement::FailsCheckAndReload
+        };
+        self.report_with(enforcement, word.position, ProblemKind::Expected { want, found, instead });
         Ok(value)
     }
 
@@ -189,7 +193,7 @@ impl<'l, 'c> Line<'l, 'c> {
         let word = self.first()?;
         let value: u32 = self.number(0, high)?;
         if value == 0 {
-            self.tolerable(word.position, "must be at least 1; 1 is used instead of 0");
+            self.adjusted_rejecting_reload(word.position, "must be at least 1; 1 is used instead of 0");
         }
         Ok(value.max(1))
     }
@@ -212,7 +216,7 @@ impl<'l, 'c> Line<'l, 'c> {
         let read = decimal(word, places).filter(|read| (low..=high).contains(&read.micros));
         let read = read.ok_or_else(|| expected(word, want()))?;
         if read.rounded {
-            self.harmless(
+            self.adjusted_with_warning(
                 word.position,
                 format!("has more than {places} decimal places; the value is rounded"),
             );

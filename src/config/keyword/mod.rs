@@ -38,6 +38,9 @@ mod vrrp_instance;
 mod vrrp_script;
 mod vrrp_service;
 
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
 pub(super) use self::root::{apply, block_of_keyword, shapes};
 pub(super) use self::script::command;
 pub use self::script_kind::ScriptKind;
@@ -48,6 +51,17 @@ pub(super) use self::track_file::DEFAULT_FILE_WEIGHT;
 /// Lists all keywords of all blocks, for documentation and tests.
 pub fn keywords() -> Vec<Listed> {
     declarations().iter().map(Declaration::listed).cloned().collect()
+}
+
+// This is not in `script_kind.rs`, because the keyword tables import that file.
+impl ScriptKind {
+    /// Returns the kind of script that `keyword` takes in any block, or `None` if it takes no command.
+    pub fn of(keyword: &str) -> Option<Self> {
+        static KINDS: LazyLock<HashMap<&str, ScriptKind>> = LazyLock::new(|| {
+            declarations().iter().filter_map(|row| Some((row.listed().name, row.script()?))).collect()
+        });
+        KINDS.get(keyword).copied()
+    }
 }
 
 fn declarations() -> Vec<Declaration> {

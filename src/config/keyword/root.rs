@@ -23,7 +23,7 @@ use super::vrrp_service::VRRP_SERVICE;
 use super::{address, bfd_instance, route, rule, takeover, virtual_server, vrrp_service};
 use crate::context::{Context, TrackDefaults};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 use crate::tree::{Shapes, Statement, Tree};
@@ -243,7 +243,12 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     if group.members.is_empty() {
         let (name, what) = (group.name.value, "has no members and is ignored".to_owned());
         let problem = ProblemKind::SyncGroup { name, what };
-        return context.problems.add_with_impact(group.name.position, problem, None, Impact::Harmless);
+        return context.problems.add_with_enforcement(
+            group.name.position,
+            problem,
+            None,
+            Enforcement::WarnOnly,
+        );
     }
     draft.sync_groups.push(group);
 }
@@ -257,7 +262,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     TRACK_GROUP.parse(statement, &mut members, context);
     if members.is_empty() {
         let what = format!("`{}` has no members and is ignored", name.value);
-        return context.tolerable(name.position, "track_group", what);
+        return context.adjusted_rejecting_reload(name.position, "track_group", what);
     }
     context.defined.track_groups.insert(name.value.clone(), name.position);
     draft.track_groups.push(TrackGroupDraft { name: name.value, members });
@@ -309,7 +314,7 @@ fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
         draft.garp_groups.push(group.group);
     } else {
         let what = "has neither `garp_interval` nor `gna_interval` and is ignored";
-        context.tolerable(statement.position(), "garp_group", what);
+        context.adjusted_rejecting_reload(statement.position(), "garp_group", what);
     }
 }
 

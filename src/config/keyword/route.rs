@@ -88,7 +88,7 @@ impl RouteLine {
             self.model.destination = DEFAULT6;
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.harmless(position, FOREIGN_PROTOCOL);
+            line.adjusted_with_warning(position, FOREIGN_PROTOCOL);
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(second) = self.second_gateway {

@@ -99,7 +99,10 @@ fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Reject
         return Err(expected(word, want));
     }
     if read.rounded {
-        line.harmless(word.position, format!("value has more than {places} decimal places and is rounded"));
+        line.adjusted_with_warning(
+            word.position,
+            format!("value has more than {places} decimal places and is rounded"),
+        );
     }
     if micros < MIN_MICROS {
         line.adjusted(word.position, format!("value must be {want}; 0.2 seconds is used"));

@@ -167,7 +167,7 @@ impl RuleLine {
             return Err(line.ignored(position, what));
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.harmless(position, FOREIGN_PROTOCOL);
+            line.adjusted_with_warning(position, FOREIGN_PROTOCOL);
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(group) = self.track_group.as_ref().filter(|_| self.model.incoming.is_none()) {
@@ -190,7 +190,7 @@ impl RuleLine {
                 let what = format!(
                     "entry has no `preference`; {next} is used, decreasing by one for each further rule"
                 );
-                line.harmless(line.position(), what);
+                line.adjusted_with_warning(line.position(), what);
                 Ok(next)
             }
         }

@@ -1,10 +1,5 @@
 //! The purposes for which a keyword takes a command line.
 
-use std::collections::HashMap;
-use std::sync::LazyLock;
-
-use super::declarations;
-
 /// When the daemon runs the command that follows a keyword.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptKind {
@@ -22,19 +17,10 @@ pub enum ScriptKind {
     Extension,
 }
 
-impl ScriptKind {
-    /// Returns the kind of script that `keyword` takes in any block, or `None` if it takes no command.
-    pub fn of(keyword: &str) -> Option<Self> {
-        static KINDS: LazyLock<HashMap<&str, ScriptKind>> = LazyLock::new(|| {
-            declarations().iter().filter_map(|row| Some((row.listed().name, row.script()?))).collect()
-        });
-        KINDS.get(keyword).copied()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::keyword::declarations;
 
     #[test]
     fn a_keyword_has_a_kind_exactly_if_its_usage_starts_with_a_command() {

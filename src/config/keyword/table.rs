@@ -12,7 +12,7 @@ use super::quoting::Quoting;
 use super::script_kind::ScriptKind;
 use crate::context::Context;
 use crate::draft::{Located, Seen};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::problem_kind::ProblemKind;
 use crate::secrets::HIDDEN;
 use crate::text::Position;
@@ -433,9 +433,10 @@ impl<D> Table<D> {
             if first != position {
                 let problem = ProblemKind::Repeated { keyword: word.to_owned() };
                 let is_same = statement.block.is_none() && context.lines.are_equal_from(first, position);
-                let impact = if is_same { Impact::Tolerable } else { Impact::Harmful };
+                let enforcement =
+                    if is_same { Enforcement::RejectsReload } else { Enforcement::FailsCheckAndReload };
                 let related = Some((first, "first set here"));
-                return context.problems.add_with_impact(position, problem, related, impact);
+                return context.problems.add_with_enforcement(position, problem, related, enforcement);
             }
         }
         self.row(row, statement, draft, seen, context);
@@ -490,7 +491,12 @@ impl<D> Table<D> {
             Bare::Error => ProblemKind::Incomplete { keyword, what },
             Bare::Fatal => ProblemKind::MissingWord { keyword, what, early },
         };
-        context.problems.add_for_keyword(statement.position(), problem, row.name, Impact::Harmful);
+        context.problems.add_for_keyword(
+            statement.position(),
+            problem,
+            row.name,
+            Enforcement::FailsCheckAndReload,
+        );
         false
     }
 }

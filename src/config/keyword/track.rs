@@ -179,7 +179,7 @@ fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let limited = value.clamp(-max, max);
     if value.abs() > max {
         let what = format!("weight must be -{max} to {max}; {limited} is used instead of {value}");
-        line.tolerable(word.position, what);
+        line.adjusted_rejecting_reload(word.position, what);
     }
     Weight::new(limited)
 }

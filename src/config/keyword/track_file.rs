@@ -121,7 +121,7 @@ fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
         };
         initial.value = value;
         if i64::from(value).abs() > MAX_WEIGHT {
-            line.harmless(
+            line.adjusted_with_warning(
                 word.position,
                 format!("value {value} is outside the range that can change a priority"),
             );

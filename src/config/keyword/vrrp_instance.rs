@@ -13,7 +13,7 @@ use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use super::{address, probe, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 
@@ -251,7 +251,7 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
             let (want, found) = ("MASTER or BACKUP".to_owned(), other.to_owned());
             let problem = ProblemKind::Expected { want, found, instead: "BACKUP is used" };
             // The priorities decide the election, whichever state the author meant.
-            line.report_with(Impact::Tolerable, word.position, problem);
+            line.report_with(Enforcement::RejectsReload, word.position, problem);
         }
     }
     Ok(())

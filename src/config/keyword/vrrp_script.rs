@@ -178,7 +178,7 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     }
     let period = line.seconds(3, 0, MAX_MICROS)?;
     if period.is_zero() {
-        line.tolerable(line.first()?.position, "must be greater than 0; 1 second is used");
+        line.adjusted_rejecting_reload(line.first()?.position, "must be greater than 0; 1 second is used");
         return Ok(FALLBACK);
     }
     Ok(period)
@@ -202,7 +202,7 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     let limited = value.clamp(-MAX_WEIGHT, MAX_WEIGHT);
     if limited != value {
         let what = format!("must be -253 to 253; {limited} is used instead of {value}");
-        line.tolerable(word.position, what);
+        line.adjusted_rejecting_reload(word.position, what);
     }
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 use super::FileSource;
 use super::limits::MAX_CONFIG_IDS;
 use crate::incremental::KnownBlocks;
-use crate::problem::Problems;
+use crate::problems::Problems;
 use crate::request::Request;
 
 /// A configuration names more nodes than are checked in one run.

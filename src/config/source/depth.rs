@@ -9,7 +9,7 @@ use super::condition::id_of;
 use super::nesting::Nesting;
 use super::{Files, Strictness, Unreadable};
 use crate::incremental::KnownBlocks;
-use crate::problem::Problems;
+use crate::problems::Problems;
 use crate::request::Request;
 use crate::text::{Token, tokens};
 

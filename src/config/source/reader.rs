@@ -23,8 +23,8 @@ use super::sequence::Loop;
 use super::virtual_server::{BlockStart, ServerBlocks};
 use super::{comment, condition, definition, encoding, include, lookalike, pattern, sequence};
 use crate::incremental::KnownBlocks;
-use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
+use crate::problems::Problems;
 use crate::request::Request;
 use crate::text::{Lines, Origin, Position, Segment, Text, is_blank, offset};
 

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashMap;
 
 use super::statement::{Block, Shape, Shapes, SharedBody, Statement};
-use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
+use crate::problems::Problems;
 use crate::text::{Lines, Position, RepeatedBlock, Text, Token, Word, tokens};
 
 /// Maximum nesting depth of blocks. No keyword needs more than four levels.

@@ -24,51 +24,84 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     if let Some(Located { value: problem, position }) = &global.unknown_script_user {
         context.problems.add(*position, problem.clone());
     }
-    let mut reported_no_user = false;
+
     let mut removed = Vec::new();
-    let mut used = None;
+    let mut first_used = None;
+    let mut has_reported_fifo_script = false;
     for script in &global.scripts {
-        let position = script.command.position;
-        let unknown = global.unknown_script_user.is_some() && script.command.value.account.is_none();
-        if unknown || has_no_user(script, global, context) {
+        if lacks_user(script, global, context) {
             removed.push(script.keyword);
             // keepalived reports this problem only once for all FIFO scripts.
-            if !script.keyword.ends_with("fifo_script") || !std::mem::replace(&mut reported_no_user, true) {
+            let is_fifo_script = script.keyword.ends_with("fifo_script");
+            if !(is_fifo_script && has_reported_fifo_script) {
                 let what = "is disabled, because it has no user to run as; set `script_user`";
-                context.adjusted(position, script.keyword, what);
+                context.adjusted(script.command.position, script.keyword, what);
             }
+            has_reported_fifo_script |= is_fifo_script;
             continue;
         }
-        let tried = match check_program(&script.command.value, context) {
-            Ok(()) => {
-                script_content::check(&script.command.value, position, context);
-                true
-            }
-            Err((path, why)) => {
-                removed.push(script.keyword);
-                let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
-                context.problems.add(position, problem);
-                // keepalived still tries to start such a script.
-                keepalived_tries(&why)
-            }
-        };
-        if tried && keepalived_checks(script.keyword, blocks, context) {
-            used.get_or_insert(position);
+
+        let program = check_script(script, context);
+        if !program.can_run {
+            removed.push(script.keyword);
+        }
+        if program.is_started_by_keepalived && keepalived_checks(script.keyword, blocks, context) {
+            first_used.get_or_insert(script.command.position);
         }
     }
-    if let Some(position) = used.filter(|_| context.host.is_real() && !global.model.script_security) {
+    if let Some(position) = first_used.filter(|_| context.host.is_real() && !global.model.script_security) {
         context.problems.add(position, ProblemKind::NoScriptSecurity);
     }
-    let keeps = |keyword| !removed.contains(&keyword);
-    let timed = |keyword, timeout: Option<Duration>| {
-        let timeout = timeout.unwrap_or(TimedCommand::TIMEOUT);
-        // keepalived uses the first occurrence.
-        let script = global.scripts.iter().find(|script| script.keyword == keyword && keeps(keyword));
-        script.map(|script| TimedCommand { command: script.command.value.clone(), timeout })
-    };
-    global.model.process.startup = timed("startup_script", global.startup_timeout);
-    global.model.process.shutdown = timed("shutdown_script", global.shutdown_timeout);
+
+    global.model.process.startup = timed_script(global, "startup_script", global.startup_timeout, &removed);
+    global.model.process.shutdown =
+        timed_script(global, "shutdown_script", global.shutdown_timeout, &removed);
     disable(global, &removed);
+}
+
+/// The result of checking a script's program.
+struct ProgramCheck {
+    can_run: bool,
+    /// keepalived also tries to start some programs that cannot run.
+    is_started_by_keepalived: bool,
+}
+
+/// Reports the problems of a script's program and of its content.
+fn check_script(script: &GlobalScript, context: &mut Context<'_>) -> ProgramCheck {
+    let Located { value: command, position } = &script.command;
+    match check_program(command, context) {
+        Ok(()) => {
+            script_content::check(command, *position, context);
+            ProgramCheck { can_run: true, is_started_by_keepalived: true }
+        }
+        Err((path, why)) => {
+            context.problems.add(*position, ProblemKind::Script { path, why: why.to_string(), noted: true });
+            ProgramCheck { can_run: false, is_started_by_keepalived: keepalived_tries(&why) }
+        }
+    }
+}
+
+/// Returns the first script of `keyword`, which is the one that keepalived uses, unless it is among the `removed`.
+fn timed_script(
+    global: &GlobalDraft,
+    keyword: &str,
+    timeout: Option<Duration>,
+    removed: &[&str],
+) -> Option<TimedCommand> {
+    if removed.contains(&keyword) {
+        return None;
+    }
+    let script = global.scripts.iter().find(|script| script.keyword == keyword)?;
+    Some(TimedCommand {
+        command: script.command.value.clone(),
+        timeout: timeout.unwrap_or(TimedCommand::TIMEOUT),
+    })
+}
+
+/// Whether a script has no user to run as, because `script_user` names an unknown one or none is configured.
+fn lacks_user(script: &GlobalScript, global: &GlobalDraft, context: &Context<'_>) -> bool {
+    let needs_unknown_user = global.unknown_script_user.is_some() && script.command.value.account.is_none();
+    needs_unknown_user || has_no_user(script, global, context)
 }
 
 /// Whether `enable_script_security` forbids a global script, because no user is configured for it.

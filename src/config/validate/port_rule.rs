@@ -1,7 +1,7 @@
 //! Reports the ports of real servers that direct routing and tunneling cannot apply.
 
 use crate::context::Context;
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::text::Position;
 
 /// The ports on which the real servers of one virtual server receive packets without NAT.
@@ -35,13 +35,13 @@ impl PortRule {
         if !may_receive {
             let what = "port differs from the virtual server's, which only NAT supports; the virtual server's \
                         port is used";
-            context.adjusted_with(Impact::Unintended, position, keyword, what);
+            context.adjusted_with(Enforcement::FailsCheck, position, keyword, what);
         } else if !self.has_warned {
             // The same holds for all servers of the block.
             self.has_warned = true;
             let what =
                 "port does not affect forwarding, because without NAT each packet keeps its destination port";
-            context.harmless(position, keyword, what);
+            context.adjusted_with_warning(position, keyword, what);
         }
     }
 }

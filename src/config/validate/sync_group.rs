@@ -10,7 +10,7 @@ use vrrpd_model::units::Weight;
 use super::notification;
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft, TrackDrafts, values};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -36,7 +36,7 @@ pub(super) fn resolve(
         if members.len() == 1 {
             let (name, what) = (group.name.value.clone(), "has only one member".to_owned());
             let problem = ProblemKind::SyncGroup { name, what };
-            context.problems.add_with_impact(group.name.position, problem, None, Impact::Harmless);
+            context.problems.add_with_enforcement(group.name.position, problem, None, Enforcement::WarnOnly);
         }
         if owners_mixed(members.iter().map(|at| &instances[*at])) {
             let what = "mixes an address owner (priority 255) with other members, which cannot always be MASTER \

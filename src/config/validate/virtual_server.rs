@@ -13,7 +13,7 @@ use super::scripts::keepalived_tries;
 use super::{script_content, scripts};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, ServerDraft};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::incremental::ServerUpdate;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -224,7 +224,11 @@ impl<'b> ServerValidator<'b, '_> {
         if self.draft.server.ha_suspend && self.has_marks() {
             self.draft.server.ha_suspend = false;
             let position = self.draft.position_of("ha_suspend");
-            self.context.harmless(position, "ha_suspend", "does not apply to firewall marks and is ignored");
+            self.context.adjusted_with_warning(
+                position,
+                "ha_suspend",
+                "does not apply to firewall marks and is ignored",
+            );
         }
     }
 
@@ -234,7 +238,7 @@ impl<'b> ServerValidator<'b, '_> {
         if ports.is_empty() {
             if self.draft.server.protocol.take().is_some() {
                 let position = self.draft.position_of("protocol");
-                self.context.harmless(
+                self.context.adjusted_with_warning(
                     position,
                     "protocol",
                     "does not apply to firewall marks and is ignored",
@@ -243,9 +247,10 @@ impl<'b> ServerValidator<'b, '_> {
         } else {
             if self.draft.server.protocol.is_none() {
                 self.draft.server.protocol = Some(Protocol::Udp);
-                let impact = if self.has_udp_check() { Impact::Harmless } else { Impact::Unintended };
+                let enforcement =
+                    if self.has_udp_check() { Enforcement::WarnOnly } else { Enforcement::FailsCheck };
                 self.context.adjusted_with(
-                    impact,
+                    enforcement,
                     position,
                     "virtual_server",
                     "has no `protocol`; UDP is used",
@@ -254,18 +259,18 @@ impl<'b> ServerValidator<'b, '_> {
             if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
                 self.draft.server.one_packet = false;
                 let position = self.draft.position_of("ops");
-                self.context.harmless(position, "ops", "needs `protocol UDP` and is ignored");
+                self.context.adjusted_with_warning(position, "ops", "needs `protocol UDP` and is ignored");
             }
             if ports.contains(&0) && self.draft.server.persistence.is_none() {
                 self.draft.server.persistence = Some(Duration::from_secs(360));
                 let what = "has no port and therefore needs persistence; `persistence_timeout 360` is used";
-                self.context.harmless(position, "virtual_server", what);
+                self.context.adjusted_with_warning(position, "virtual_server", what);
             }
         }
         if self.draft.server.scheduler.is_none() {
             self.draft.server.scheduler = Some("wlc".to_owned());
             let what = self.context.problems.describe_missing("lb_algo") + "; wlc is used";
-            self.context.harmless(position, "virtual_server", what);
+            self.context.adjusted_with_warning(position, "virtual_server", what);
         }
     }
 
@@ -279,7 +284,7 @@ impl<'b> ServerValidator<'b, '_> {
         let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
         for real in self.draft.real_servers.extract_if(.., again) {
             let what = format!("{} is listed twice; the first entry is used", real.value.address);
-            self.context.harmless(real.position, "real_server", what);
+            self.context.adjusted_with_warning(real.position, "real_server", what);
         }
     }
 
@@ -290,7 +295,7 @@ impl<'b> ServerValidator<'b, '_> {
         if open && self.draft.server.forwarding.is_none() {
             self.draft.server.forwarding = Some(Forwarding::Nat);
             let position = self.draft.position;
-            self.context.harmless(position, "virtual_server", "has no `lb_kind`; NAT is used");
+            self.context.adjusted_with_warning(position, "virtual_server", "has no `lb_kind`; NAT is used");
         }
         let own = self.draft.server.forwarding;
         for real in &mut self.draft.real_servers {
@@ -313,7 +318,7 @@ impl<'b> ServerValidator<'b, '_> {
         if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
             let position = sorry.position;
             let what = "is also a real server, whose `inhibit_on_failure` setting is used for both";
-            self.context.harmless(position, "sorry_server", what);
+            self.context.adjusted_with_warning(position, "sorry_server", what);
         }
     }
 
@@ -325,7 +330,7 @@ impl<'b> ServerValidator<'b, '_> {
             self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
             let position = self.draft.position_of("quorum");
             let what = format!("exceeds the total weight of the real servers; {sum} is used");
-            self.context.harmless(position, "quorum", what);
+            self.context.adjusted_with_warning(position, "quorum", what);
         }
         let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
         if hysteresis >= quorum {
@@ -334,7 +339,7 @@ impl<'b> ServerValidator<'b, '_> {
             let position = self.draft.position_of("hysteresis");
             if quorum > 0 {
                 let what = format!("must be less than `quorum`; {most} is used");
-                self.context.tolerable(position, "hysteresis", what);
+                self.context.adjusted_rejecting_reload(position, "hysteresis", what);
             }
         }
     }

@@ -116,7 +116,7 @@ impl ConfigErrors {
     /// Selects the errors of a configuration that was read at `now`.
     pub(crate) fn of<M>(reading: &Reading<M>, now: Instant) -> Self {
         let mut entries = Vec::new();
-        for error in reading.diagnostics().filter(ConfigDiagnostic::is_harmful) {
+        for error in reading.diagnostics().filter(ConfigDiagnostic::rejects_reload) {
             let entry = Entry::of(error.problem(), error.public_message(), now);
             entries.push(Entry { is_tolerable: !error.fails_check(), ..entry });
         }

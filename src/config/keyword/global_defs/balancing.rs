@@ -49,7 +49,7 @@ pub(super) fn lvs_sync_daemon(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) 
     if let Some(instance) = options.first().filter(|word| !is_option(word)) {
         daemon.instance = Some(instance.to_string());
         if let Some(id) = options.get(1) {
-            line.harmless(id.position, "expects the keyword `id` before the sync ID");
+            line.adjusted_with_warning(id.position, "expects the keyword `id` before the sync ID");
             daemon.id = number(id, 0, 255).ok();
         }
     } else {

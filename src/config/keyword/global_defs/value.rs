@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, ReceivePolicy};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::keyword::line::{
     I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
 };
@@ -46,7 +46,7 @@ pub(super) fn announce_gap(gap: &mut Duration, line: &mut Line<'_, '_>) -> LineR
     let is_zero = decimal(line.first()?, 6).is_some_and(|value| value.micros == 0);
     match line.seconds(6, 1, U32) {
         Err(Rejected { position, problem }) if is_zero && gap.is_zero() => {
-            line.report_with(Impact::Harmless, position, problem);
+            line.report_with(Enforcement::WarnOnly, position, problem);
         }
         result => *gap = result?,
     }
@@ -60,7 +60,7 @@ pub(super) fn process_name(setting: &mut Option<String>, line: &mut Line<'_, '_>
     let word = line.first()?;
     let mut name = word.to_string();
     if name.len() > MAX_PROCESS_NAME_LEN {
-        line.harmless(word.position, "is longer than 15 characters; the name is truncated");
+        line.adjusted_with_warning(word.position, "is longer than 15 characters; the name is truncated");
         let end = (0..=MAX_PROCESS_NAME_LEN).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
@@ -122,7 +122,10 @@ pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> 
     let value = number::<i64>(word, i64::from(i32::MIN), I32)?;
     let limited = value.clamp(1, 99);
     if limited != value {
-        line.tolerable(word.position, format!("must be 1 to 99; {limited} is used instead of {value}"));
+        line.adjusted_rejecting_reload(
+            word.position,
+            format!("must be 1 to 99; {limited} is used instead of {value}"),
+        );
     }
     *setting = u8::try_from(limited).ok();
     Ok(())
@@ -172,7 +175,7 @@ pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
     };
     if let Some(unknown) = overruled {
         let what = "names an account that does not exist; a later `script_user` overrides it";
-        line.tolerable(unknown.position, what);
+        line.adjusted_rejecting_reload(unknown.position, what);
     }
     Ok(())
 }
@@ -194,7 +197,7 @@ pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
     }
     if !line.context.host.resolves(host) {
         // The resolver may be temporarily unavailable, and the name is resolved again for each mail.
-        line.harmless(
+        line.adjusted_with_warning(
             host.position,
             format!("host `{}` cannot be resolved; it is looked up again for each email", &**host),
         );

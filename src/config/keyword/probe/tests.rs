@@ -319,7 +319,7 @@ fn an_invalid_timing_is_reported_with_its_range() {
             let (reading, printed) =
                 on_fake_host(&VALID.replace("@@", &format!("client_probe {probe} {options}")));
             assert!(printed.contains(expected), "{options}: {printed}");
-            assert!(reading.diagnostics().any(|one| one.fails_check() && one.is_harmful()), "{options}");
+            assert!(reading.diagnostics().any(|one| one.fails_check() && one.rejects_reload()), "{options}");
         }
     }
 }
@@ -334,7 +334,7 @@ fn an_invalid_client_probe_fails_the_check_and_is_ignored_at_a_start() {
         let (reading, printed) =
             on_fake_host(&VALID.replace("@@", &format!("@vrrpd client_probe {arguments}")));
         assert!(
-            reading.diagnostics().any(|one| one.fails_check() && one.is_harmful()),
+            reading.diagnostics().any(|one| one.fails_check() && one.rejects_reload()),
             "{arguments}: {printed}"
         );
         let model = reading.for_start().unwrap_or_else(|_| panic!("{arguments}: {printed}"));

@@ -121,7 +121,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     VIRTUAL_SERVER.parse(statement, &mut block, context);
     if block.real_servers.is_empty() {
         let what = "has no real server and is ignored";
-        return context.harmless(statement.position(), "virtual_server", what);
+        return context.adjusted_with_warning(statement.position(), "virtual_server", what);
     }
     let has_wrong_family = |sorry: &SorryServer| {
         let is_tunneled = matches!(sorry.forwarding, Some(Forwarding::Tunnel(_)));

@@ -69,7 +69,7 @@ pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> 
     let word = line.first()?;
     let what = "is set more than once; the last value is used";
     match name.replace(word.to_string()) {
-        Some(earlier) if earlier == **word => line.tolerable(line.position(), what),
+        Some(earlier) if earlier == **word => line.adjusted_rejecting_reload(line.position(), what),
         Some(_) => line.adjusted(line.position(), what),
         None => {}
     }

@@ -25,7 +25,7 @@ pub(super) fn fit_into_advert(
     {
         let what = "should start with a link-local address (RFC 9568 section 5.2.9)";
         if basics.strict {
-            context.harmless(position, "virtual_ipaddress", what);
+            context.adjusted_with_warning(position, "virtual_ipaddress", what);
         } else {
             context.warn(position, "virtual_ipaddress", what);
         }
@@ -38,7 +38,7 @@ pub(super) fn fit_into_advert(
                 "has more than the {max} VIPs that fit in an advert; the rest are treated as \
                  `virtual_ipaddress_excluded`"
             );
-            context.harmless(position, "virtual_ipaddress", what);
+            context.adjusted_with_warning(position, "virtual_ipaddress", what);
         }
         draft.excluded.splice(0..0, surplus);
     }

@@ -47,7 +47,7 @@ fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'
         (Some(password), AuthType::Pass) => return Authentication::Pass(password),
         (Some(password), AuthType::Ah) => {
             if basics.state == InitialState::Master && !basics.priority.is_owner() {
-                context.harmless(
+                context.adjusted_with_warning(
                     position,
                     "state",
                     "MASTER cannot be combined with `auth_type AH`; BACKUP is used",
@@ -58,7 +58,7 @@ fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'
     };
     if basics.strict || basics.version == Version::V3 {
         // The protocol has no such authentication, so the peers ignore the block too.
-        context.harmless(position, "authentication", why);
+        context.adjusted_with_warning(position, "authentication", why);
     } else {
         context.adjusted(position, "authentication", why);
     }
@@ -75,7 +75,7 @@ fn resolve_hmac(
     let signing_key = hmac.signing_key();
     let HmacDraft { position, keys, active: _, mut mode, window, monotonic } = hmac;
     if *legacy != Authentication::None {
-        context.harmless(position, "auth_hmac", "overrides `authentication`, which is ignored");
+        context.adjusted_with_warning(position, "auth_hmac", "overrides `authentication`, which is ignored");
     }
     let Some(active) = signing_key else {
         let what = "has no `key` whose ID matches `active_key`; the instance stays in FAULT instead of running \

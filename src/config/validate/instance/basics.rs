@@ -47,7 +47,7 @@ impl Basics {
         let mut state = configured_state.unwrap_or(default_state);
         if strict && state != default_state {
             let position = draft.state.as_ref().map_or(draft.name.position, |state| state.position);
-            context.harmless(
+            context.adjusted_with_warning(
                 position,
                 "state",
                 "is ignored in strict mode, where only priority 255 starts as MASTER",

@@ -40,7 +40,7 @@ pub(super) fn resolve(
             context.adjusted(position, "use_vmac", "needs `interface` and is ignored");
             draft.vmac = None;
         } else if draft.vmac_xmit_base.is_none() && draft.ipvlan.is_none() {
-            context.harmless(
+            context.adjusted_with_warning(
                 position,
                 "use_vmac",
                 "with unicast peers requires `vmac_xmit_base`, which is enabled automatically",
@@ -69,7 +69,7 @@ fn check_address_vmacs(draft: &InstanceDraft, context: &mut Context<'_>) {
     let own = draft.interface.as_ref().map(|interface| &interface.value);
     for vmac in draft.address_vmacs.iter().filter(|vmac| vmac.value.is_none() || vmac.value.as_ref() == own) {
         let what = "on a VIP is redundant, because it is already set for the instance";
-        context.tolerable(vmac.position, "use_vmac", what);
+        context.adjusted_rejecting_reload(vmac.position, "use_vmac", what);
     }
 }
 

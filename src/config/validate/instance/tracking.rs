@@ -64,7 +64,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
             _ if Some(&tracked.value.name) == own.as_ref() => {
                 let what = "lists the instance's own interface, which is always tracked; the line is ignored";
                 if weighs {
-                    context.harmless(tracked.position, "track_interface", what);
+                    context.adjusted_with_warning(tracked.position, "track_interface", what);
                 } else {
                     let problem =
                         ProblemKind::Redundant { keyword: "track_interface", what: what.to_owned() };
@@ -77,7 +77,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
                 context.adjusted(tracked.position, "track_interface", what);
                 continue;
             }
-            Some(why) => context.tolerable(tracked.position, "track_interface", why),
+            Some(why) => context.adjusted_rejecting_reload(tracked.position, "track_interface", why),
             None => {}
         }
         draft.tracks.interfaces.push(tracked);

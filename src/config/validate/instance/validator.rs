@@ -14,7 +14,7 @@ use super::interval::{centiseconds, whole_seconds};
 use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, Located, TrackDrafts, values};
-use crate::impact::Impact;
+use crate::enforcement::Enforcement;
 use crate::problem_kind::ProblemKind;
 use crate::validate::notification;
 
@@ -200,12 +200,16 @@ impl InstanceValidator<'_, '_> {
 
     fn transport(&mut self, family: Family) -> Transport {
         if let Some(ttl) = self.draft.unicast_ttl.take_if(|_| self.draft.peers.is_empty()) {
-            self.context.harmless(ttl.position, "unicast_ttl", "is ignored without `unicast_peer`");
+            self.context.adjusted_with_warning(
+                ttl.position,
+                "unicast_ttl",
+                "is ignored without `unicast_peer`",
+            );
         }
         let has_no_peer = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
         if !self.draft.peers.is_empty() || has_no_peer {
             if let Some(group) = self.draft.mcast_dst_ip.take() {
-                self.context.tolerable(
+                self.context.adjusted_rejecting_reload(
                     group.position,
                     "mcast_dst_ip",
                     "is ignored, because the instance has `unicast_peer`",
@@ -255,7 +259,7 @@ impl InstanceValidator<'_, '_> {
         if self.basics.strict && unicast && multicast == Some(true) {
             let what =
                 "is not allowed in strict mode, so keepalived 2.4 does not start; unicast is used, as in 2.2";
-            self.context.harmless(self.draft.unicast.unwrap_or(position), "unicast_peer", what);
+            self.context.adjusted_with_warning(self.draft.unicast.unwrap_or(position), "unicast_peer", what);
         }
         if !unicast && multicast == Some(false) {
             self.context.adjusted(
@@ -272,10 +276,10 @@ impl InstanceValidator<'_, '_> {
         let mut never = self.draft.nopreempt;
         if let Some(position) = never.take_if(|_| basics.priority.is_owner()) {
             let what = "is ignored, because the instance has priority 255";
-            self.context.adjusted_with(Impact::Unintended, position, "nopreempt", what);
+            self.context.adjusted_with(Enforcement::FailsCheck, position, "nopreempt", what);
         } else if let Some(position) = never.take_if(|_| basics.state == InitialState::Master) {
             self.context.adjusted_with(
-                Impact::Unintended,
+                Enforcement::FailsCheck,
                 position,
                 "nopreempt",
                 "is ignored, because the instance has `state MASTER`; remove it, or use `state BACKUP` and checks \
@@ -296,9 +300,10 @@ impl InstanceValidator<'_, '_> {
             (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
         };
         // A node that does not preempt needs no delay.
-        let impact = if self.draft.nopreempt.is_some() { Impact::Harmless } else { Impact::Unintended };
+        let enforcement =
+            if self.draft.nopreempt.is_some() { Enforcement::WarnOnly } else { Enforcement::FailsCheck };
         let what = format!("is ignored, because the instance has {why}");
-        self.context.adjusted_with(impact, position, "preempt_delay", what);
+        self.context.adjusted_with(enforcement, position, "preempt_delay", what);
         if never.is_some() { Preemption::Never } else { Preemption::Immediate }
     }
 
@@ -306,7 +311,7 @@ impl InstanceValidator<'_, '_> {
         const STANDARD: u8 = 3;
         let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.vrrp.down_timer_adverts);
         if self.basics.strict && adverts != STANDARD {
-            self.context.harmless(
+            self.context.adjusted_with_warning(
                 self.draft.name.position,
                 "down_timer_adverts",
                 "must be 3 in strict mode; 3 is used",
@@ -326,24 +331,32 @@ impl InstanceValidator<'_, '_> {
         }
         let position = self.draft.name.position;
         if self.draft.lower_prio_no_advert == Some(false) {
-            self.context.harmless(
+            self.context.adjusted_with_warning(
                 position,
                 "lower_prio_no_advert",
                 "must be true in strict mode; true is used",
             );
         }
         if self.draft.higher_prio_send_advert == Some(true) {
-            self.context.harmless(
+            self.context.adjusted_with_warning(
                 position,
                 "higher_prio_send_advert",
                 "must be false in strict mode; false is used",
             );
         }
         if self.draft.garp.lower_prio_repeat.is_some_and(|repeat| repeat > 0) {
-            self.context.harmless(position, "garp_lower_prio_repeat", "must be 0 in strict mode; 0 is used");
+            self.context.adjusted_with_warning(
+                position,
+                "garp_lower_prio_repeat",
+                "must be 0 in strict mode; 0 is used",
+            );
         }
         if self.draft.garp.lower_prio_delay.is_some_and(|delay| delay > 0) {
-            self.context.harmless(position, "garp_lower_prio_delay", "must be 0 in strict mode; 0 is used");
+            self.context.adjusted_with_warning(
+                position,
+                "garp_lower_prio_delay",
+                "must be 0 in strict mode; 0 is used",
+            );
         }
         (true, false)
     }
@@ -369,11 +382,11 @@ impl InstanceValidator<'_, '_> {
         match (given, priority.is_owner()) {
             (Some((true, position)), false) => {
                 let what = "applies only to priority 255 and is ignored";
-                self.context.harmless(position, "owner_ignore_adverts", what);
+                self.context.adjusted_with_warning(position, "owner_ignore_adverts", what);
                 false
             }
             (Some((false, position)), true) => {
-                self.context.harmless(
+                self.context.adjusted_with_warning(
                     position,
                     "owner_ignore_adverts",
                     "cannot be set to false at priority 255; true is used",
@@ -404,10 +417,10 @@ impl InstanceValidator<'_, '_> {
     /// Warns about instance keywords that have no effect, such as `vrf` without unicast peers, and ignores them.
     fn check_dependent_keywords(&mut self) {
         if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
-            self.context.harmless(position, "vmac_xmit_base", "needs `use_vmac` and is ignored");
+            self.context.adjusted_with_warning(position, "vmac_xmit_base", "needs `use_vmac` and is ignored");
         }
         if let Some(position) = self.draft.promote_secondaries.take_if(|_| self.draft.vmac.is_some()) {
-            self.context.harmless(
+            self.context.adjusted_with_warning(
                 position,
                 "promote_secondaries",
                 "is redundant, because `use_vmac` implies it",
@@ -463,9 +476,10 @@ impl InstanceValidator<'_, '_> {
             return self.unusable(&missing);
         }
         let (keyword, what) = ("vrrp_instance", format!("`{}` {missing}", self.draft.name.value));
-        let impact = if self.draft.excluded.is_empty() { Impact::Unintended } else { Impact::Harmless };
+        let enforcement =
+            if self.draft.excluded.is_empty() { Enforcement::FailsCheck } else { Enforcement::WarnOnly };
         let problem = ProblemKind::Doubtful { keyword, what };
-        self.context.problems.add_with_impact(self.draft.name.position, problem, None, impact);
+        self.context.problems.add_with_enforcement(self.draft.name.position, problem, None, enforcement);
         true
     }
 }

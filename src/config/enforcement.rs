@@ -6,24 +6,26 @@
 use super::obsolete;
 use super::problem_kind::ProblemKind;
 
-/// What a configuration problem means for the node that runs with it.
+/// What a configuration problem prevents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Impact {
-    /// The node works as intended, because a default applies or the setting is not needed.
-    Harmless,
-    /// The node works as intended, although a line is invalid.
-    Tolerable,
-    /// Every line is valid, but the node does not work as intended.
-    Unintended,
-    /// A line is invalid, and the node does not work as intended.
-    Harmful,
+pub(crate) enum Enforcement {
+    /// Nothing. The node works as intended, because a default applies or the setting is not needed.
+    WarnOnly,
+    /// A reload that adds it. A line is invalid, although the node works as intended.
+    RejectsReload,
+    /// The check. Every line is valid, but the node does not work as intended.
+    FailsCheck,
+    /// Both. A line is invalid, and the node does not work as intended.
+    FailsCheckAndReload,
 }
 
-impl Impact {
-    /// Returns the impact of a kind of problem. The code that reports a problem overrides it if it knows better.
+impl Enforcement {
+    /// Returns what a kind of problem prevents. The code that reports a problem overrides it if it knows better.
     pub(crate) fn of(kind: &ProblemKind) -> Self {
         match kind {
-            ProblemKind::UnknownKeyword { word, .. } if obsolete::message(word).is_some() => Self::Tolerable,
+            ProblemKind::UnknownKeyword { word, .. } if obsolete::message(word).is_some() => {
+                Self::RejectsReload
+            }
             ProblemKind::IncludeWithoutMatch { strict: false, .. }
             | ProblemKind::IncludeUnread { strict: false, .. }
             | ProblemKind::ExecutableMainFile
@@ -44,18 +46,18 @@ impl Impact {
             | ProblemKind::NamesKeepalived { .. }
             | ProblemKind::NoScriptSecurity
             | ProblemKind::ExposedSecret { .. }
-            | ProblemKind::NoEffectYet { .. } => Self::Harmless,
-            _ => Self::Harmful,
+            | ProblemKind::NoEffectYet { .. } => Self::WarnOnly,
+            _ => Self::FailsCheckAndReload,
         }
     }
 
     /// Whether `--check-config` fails by default.
     pub(crate) fn fails_check(self) -> bool {
-        matches!(self, Self::Unintended | Self::Harmful)
+        matches!(self, Self::FailsCheck | Self::FailsCheckAndReload)
     }
 
     /// Whether the daemon rejects a reload that adds the problem.
     pub(crate) fn rejects_reload(self) -> bool {
-        matches!(self, Self::Tolerable | Self::Harmful)
+        matches!(self, Self::RejectsReload | Self::FailsCheckAndReload)
     }
 }

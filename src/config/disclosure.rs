@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 
 use vrrpd_model::text::{may_contain_arguments, visible};
 
-use super::{mentions_secret, takes_command};
 use crate::invalid_probe::InvalidProbe;
-use crate::keyword::keywords;
+use crate::keyword::{ScriptKind, keywords};
 use crate::problem_kind::ProblemKind;
+use crate::secrets::mentions_secret;
 
 /// What unprivileged users may see of a configuration problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,6 +88,15 @@ pub(crate) fn is_keyword(word: &str) -> bool {
     static KEYWORDS: LazyLock<HashSet<&str>> =
         LazyLock::new(|| keywords().iter().map(|keyword| keyword.name).collect());
     KEYWORDS.contains(word)
+}
+
+/// Whether a command line may follow `word`.
+pub(crate) fn takes_command(word: &str) -> bool {
+    if is_keyword(word) {
+        return ScriptKind::of(word).is_some();
+    }
+    // The word may be a misspelled or invented keyword, such as `notify_start`.
+    word.starts_with("notify") || word.ends_with("_script")
 }
 
 fn quotes_only_keywords(kind: &ProblemKind) -> bool {

@@ -1,12 +1,8 @@
 //! Finds the parts of configuration lines and messages that may be secret, so that diagnostics can omit them.
 
-mod disclosure;
-
 use std::iter::repeat_n;
 use std::ops::Range;
 
-pub(super) use self::disclosure::{Disclosure, Source, is_keyword};
-use super::keyword::ScriptKind;
 use super::text::is_blank;
 
 /// Replaces each byte of a secret, so that offsets stay valid.
@@ -15,7 +11,7 @@ pub(super) const MASK: char = '*';
 pub(super) const HIDDEN: &str = "<hidden>";
 
 /// Whether a configuration line, or the name in `NAME=VALUE`, suggests that its value is a secret.
-fn mentions_secret(text: &str) -> bool {
+pub(super) fn mentions_secret(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     ["pass", "secret", "token", "key", "auth"].iter().any(|part| text.contains(part))
 }
@@ -23,15 +19,6 @@ fn mentions_secret(text: &str) -> bool {
 /// Whether the arguments of this keyword or agent parameter are a password or key.
 pub(super) fn takes_secret(word: &str) -> bool {
     matches!(word, "auth_pass" | "key") || word.ends_with("password") || word.ends_with("passwd")
-}
-
-/// Whether a command line may follow `word`.
-pub(super) fn takes_command(word: &str) -> bool {
-    if is_keyword(word) {
-        return ScriptKind::of(word).is_some();
-    }
-    // The word may be a misspelled or invented keyword, such as `notify_start`.
-    word.starts_with("notify") || word.ends_with("_script")
 }
 
 /// Returns where the arguments of a command begin in `line`. The command follows a keyword for which `is_keyword` holds.
