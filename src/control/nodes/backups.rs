@@ -62,7 +62,7 @@ impl<'a> BackupClassifier<'a> {
             let is_standby = shares_a_vip && obstacle.is_none();
             if obstacle.is_none() {
                 obstacle =
-                    Purpose::Handover.blocker(&found).or_else(|| self.group_obstacle(master?, member.node));
+                    Purpose::Switchover.blocker(&found).or_else(|| self.group_obstacle(master?, member.node));
             }
             backups.push(ClassifiedBackup { member, is_standby, obstacle });
         }
@@ -75,7 +75,7 @@ impl<'a> BackupClassifier<'a> {
         let key = GroupMove { group: &group.name, from: master.node, to };
         let obstacle = self.group_obstacles.entry(key).or_insert_with(|| {
             let routers = topology.routers_of(master.node, group);
-            Purpose::Handover.blocker(&obstacles(topology, &routers, Some(master.node), to))
+            Purpose::Switchover.blocker(&obstacles(topology, &routers, Some(master.node), to))
         });
         obstacle.clone()
     }

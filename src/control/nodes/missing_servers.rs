@@ -7,7 +7,7 @@ use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::virtual_server::Protocol;
 
 /// Limit on the ranges, marks and groups with which each missing service is compared, so that the time stays linear.
-const MAX_REPLACEMENTS: usize = 64;
+const MAX_BROAD_SERVICES: usize = 64;
 
 /// The virtual servers and group entries that are lost when VIPs move from one node to another, by their address.
 #[derive(Debug)]
@@ -22,14 +22,16 @@ impl MissingServers {
         if wanted == held {
             return None;
         }
-        let mut replacements = only_in(held, wanted);
-        replacements.retain(|service| service.address().is_none());
-        replacements.truncate(MAX_REPLACEMENTS);
+
+        // A range, mark or group that only `to` has may receive the traffic of a service that `to` lacks.
+        let mut broad_services = only_in(held, wanted);
+        broad_services.retain(|service| service.address().is_none());
+        broad_services.truncate(MAX_BROAD_SERVICES);
 
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
         for service in only_in(wanted, held) {
-            let is_replaced = replacements.iter().any(|other| other.covers(&service));
-            if !is_replaced && !service.is_allowed_by(from) && !service.is_allowed_by(to) {
+            let is_covered = broad_services.iter().any(|other| other.covers(&service));
+            if !is_covered && !service.is_allowed_by(from) && !service.is_allowed_by(to) {
                 names.entry(service.address()).or_default().push(service.describe());
             }
         }

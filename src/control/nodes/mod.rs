@@ -11,7 +11,6 @@ mod cluster;
 mod drift;
 mod finding;
 mod forecast;
-mod handover;
 mod holder;
 mod missing_servers;
 mod node_config;
@@ -30,6 +29,7 @@ mod router;
 mod router_table;
 mod split_brain;
 mod succession;
+mod switchover;
 #[cfg(test)]
 mod tests;
 mod topology;
@@ -39,7 +39,6 @@ mod view;
 pub use assessment::Assessment;
 pub(crate) use assessment::local_verdicts;
 pub use finding::{Finding, FindingKind};
-pub use handover::{HandoverAnswer, HandoverQuery, PeerNames};
 #[cfg(test)]
 pub(crate) use observation::InstanceObservation;
 pub use observation::UnitObservation;
@@ -53,4 +52,5 @@ pub use report::{
     CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
 };
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
+pub use switchover::{PeerNames, SwitchoverAnswer, SwitchoverQuery};
 pub use view::{Contact, NodeView};

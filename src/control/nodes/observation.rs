@@ -10,12 +10,12 @@ use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::{AdminState, State};
 
 use super::cluster::Cluster;
-use super::handover::select;
 use super::holder::Holder;
 use super::observers::{Observers, is_outdated};
 use super::report::ClientProbeReport;
 use super::router::{Member, VirtualRouter};
 use super::succession::Succession;
+use super::switchover::select;
 use super::topology::{Topology, Unit};
 use super::view::NodeView;
 use crate::api::ClientProbeState;

@@ -10,7 +10,7 @@ pub(super) enum Purpose {
     /// Status: the node that has the VIPs serves all clients. Also the result of a handover.
     Serving,
     /// `switchover` and `maintenance on`: clients are served no worse afterwards.
-    Handover,
+    Switchover,
     /// `switchover --to`: the node is known to be healthy.
     NamedHandover,
     /// `reload`: the node can hold the VIPs if the edit puts this node into FAULT.
@@ -54,7 +54,7 @@ impl Purpose {
                     | DifferentLease { .. }
             ),
             // A node that is starting may be ready in time. Without an instance it matters only if VIPs are lost.
-            Self::Handover => matches!(
+            Self::Switchover => matches!(
                 obstacle,
                 NoReport | NoInstance(_) | Starting | SharedFailures(_) | AdvertsUnconfirmed(_)
             ),

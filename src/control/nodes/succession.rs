@@ -46,7 +46,7 @@ impl PossibleSuccessor<'_> {
     }
 
     fn lacks_only_the_role(&self) -> bool {
-        Purpose::Handover.blocker(&self.obstacles).is_some_and(|obstacle| obstacle.is_role())
+        Purpose::Switchover.blocker(&self.obstacles).is_some_and(|obstacle| obstacle.is_role())
     }
 
     fn is_incompatible(&self) -> bool {
@@ -93,7 +93,7 @@ impl<'a> Succession<'a> {
     /// Returns the name of the known node that wins the election, if there is only one and it is fit to hold the VIPs.
     pub(super) fn fit_successor(&self) -> Option<&'a str> {
         let [winner] = self.winners()[..] else { return None };
-        Purpose::Handover.blocker(&winner.obstacles).is_none().then_some(winner.label)
+        Purpose::Switchover.blocker(&winner.obstacles).is_none().then_some(winner.label)
     }
 
     /// Describes why two electable backups would not accept each other's adverts.
@@ -114,7 +114,7 @@ impl<'a> Succession<'a> {
     fn for_any_node(&self) -> Forecast {
         let winners = self.winners();
         for winner in &winners {
-            let Some(obstacle) = Purpose::Handover.blocker(&winner.obstacles) else { continue };
+            let Some(obstacle) = Purpose::Switchover.blocker(&winner.obstacles) else { continue };
             if obstacle.is_difference() {
                 return Forecast::unfit_successor(winner.label, &obstacle, DIFFERENCE_REMEDY);
             }
@@ -144,7 +144,7 @@ impl<'a> Succession<'a> {
 
         let mut reasons = Vec::new();
         for peer in partners.chain(with_other_vrid) {
-            reasons.push(Purpose::Handover.blocker(&peer.obstacles)?.describe(peer.label));
+            reasons.push(Purpose::Switchover.blocker(&peer.obstacles)?.describe(peer.label));
         }
         Some(reasons)
     }

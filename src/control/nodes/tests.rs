@@ -461,8 +461,8 @@ fn a_report_of_this_or_a_later_version_is_read_and_escaped() {
 /// Returns the answer to a handover of `names`, as the text of a refusal or the name of the variant.
 fn before(views: &[NodeView], names: &[&str], to: Option<&str>, release: bool) -> String {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
-    match (HandoverQuery::Before { names, to: to.map(str::to_owned), release }).answer(views) {
-        HandoverAnswer::Refused(text) => text,
+    match (SwitchoverQuery::Before { names, to: to.map(str::to_owned), release }).answer(views) {
+        SwitchoverAnswer::Refused(text) => text,
         answer => format!("{answer:?}"),
     }
 }
@@ -556,8 +556,11 @@ fn a_sync_group_needs_one_node_that_can_take_all_its_members() {
 
 #[test]
 fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
-    let query =
-        HandoverQuery::After { moved: vec!["web".to_owned()], to: Some("lb2".to_owned()), peers: Vec::new() };
+    let query = SwitchoverQuery::After {
+        moved: vec!["web".to_owned()],
+        to: Some("lb2".to_owned()),
+        peers: Vec::new(),
+    };
     let progress = |views: &[NodeView]| format!("{:?}", query.answer(views));
     assert!(progress(&cluster("backup, backup, master")).contains("Stuck(\"lb3 took over instead of lb2"));
     assert!(progress(&cluster("backup, master a")).contains("Failing(\"check a is failing on lb2"));
@@ -639,7 +642,7 @@ fn a_comment_allows_a_handover_to_a_node_with_fewer_vips() {
 
 #[test]
 fn a_forced_handover_names_the_vips_that_it_has_dropped() {
-    let query = HandoverQuery::After { moved: vec!["web".to_owned()], to: None, peers: Vec::new() };
+    let query = SwitchoverQuery::After { moved: vec!["web".to_owned()], to: None, peers: Vec::new() };
     let views = with_vips(&[("100 101", "backup +from2"), ("100", "master")]);
     let progress = format!("{:?}", query.answer(&views));
     assert!(progress.contains("Failing(\"the configuration of lb2 lacks 192.0.2.101"), "{progress}");
@@ -720,7 +723,7 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
         (cluster("backup maintenance +silence, ?"), "Unverified"),
         (cluster("fault a +silence, master"), "Unverified"),
     ] {
-        let text = format!("{:?}", HandoverQuery::Rejoin { names: Vec::new() }.answer(&views));
+        let text = format!("{:?}", SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views));
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
@@ -749,8 +752,8 @@ fn a_sync_group_does_not_move_to_a_node_that_lacks_a_member() {
         views((1..).zip(nodes).map(|(number, (text, state))| Some(report(number, text, state))))
     };
     for (other, is_lost) in [(block(WEB, ""), true), (grouped(), false), (merged, false)] {
-        let after = HandoverQuery::After { moved: vec!["both".to_owned()], to: None, peers: Vec::new() };
-        let rejoin = HandoverQuery::Rejoin { names: Vec::new() };
+        let after = SwitchoverQuery::After { moved: vec!["both".to_owned()], to: None, peers: Vec::new() };
+        let rejoin = SwitchoverQuery::Rejoin { names: Vec::new() };
         for text in [
             before(&pair([(&group, "master"), (&other, "backup +from1")]), &[], None, false),
             format!("{:?}", after.answer(&pair([(&group, "backup"), (&other, "master")]))),
@@ -840,7 +843,7 @@ fn a_node_does_not_return_to_preempt_while_only_its_virtual_server_fails() {
         master.instances[0].failing.extend(masters.then(|| failure.clone()));
         own.instances[0].failing.push(failure);
         own.instances[0].priority = priority;
-        let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views([Some(own), Some(master)]));
+        let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views([Some(own), Some(master)]));
         assert_eq!(format!("{answer:?}").contains("80/tcp is failing on lb1"), is_refused, "{answer:?}");
     }
 }
@@ -871,8 +874,8 @@ fn leaving_maintenance_is_refused_beside_a_node_that_holds_a_separate_election()
     ] {
         let own = report(1, &block(("web", vrid, WEB.2), lines), "backup maintenance");
         let views = views([Some(own), Some(report(2, &block(WEB, ""), peer))]);
-        let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views);
-        assert_eq!(matches!(answer, HandoverAnswer::Refused(_)), is_refused, "{vrid} {peer}: {answer:?}");
+        let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+        assert_eq!(matches!(answer, SwitchoverAnswer::Refused(_)), is_refused, "{vrid} {peer}: {answer:?}");
     }
 }
 
@@ -885,7 +888,7 @@ fn each_instance_knows_the_master_that_combines_its_vip_with_others() {
         let views = views(reports.map(Some));
         for vip in &Assessment::of(&views).vips[..2] {
             assert_eq!(vip.holder.as_deref(), Some("lb2"), "{vrid}: {vip:?}");
-            let answer = HandoverQuery::Rejoin { names: vec![vip.name.clone()] }.answer(&views);
+            let answer = SwitchoverQuery::Rejoin { names: vec![vip.name.clone()] }.answer(&views);
             assert!(
                 format!("{answer:?}").contains("could become MASTER too"),
                 "{vrid} {}: {answer:?}",
@@ -927,8 +930,8 @@ fn a_vrid_difference_concerns_only_the_instance_with_the_vip_whatever_its_name_o
     let views =
         views([report(1, &own, "backup maintenance +from2"), report(2, &swapped, "master")].map(Some));
     for (name, is_refused) in [("web", true), ("db", false)] {
-        let answer = HandoverQuery::Rejoin { names: vec![name.to_owned()] }.answer(&views);
-        assert_eq!(matches!(answer, HandoverAnswer::Refused(_)), is_refused, "{name}: {answer:?}");
+        let answer = SwitchoverQuery::Rejoin { names: vec![name.to_owned()] }.answer(&views);
+        assert_eq!(matches!(answer, SwitchoverAnswer::Refused(_)), is_refused, "{name}: {answer:?}");
         assert_eq!(format!("{answer:?}").contains("because web differs"), is_refused, "{name}: {answer:?}");
     }
 }
@@ -957,7 +960,7 @@ fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     let views = views(
         nodes.map(|(number, vrid, state)| Some(report(number, &block(("web", vrid, WEB.2), ""), state))),
     );
-    let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+    let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views);
     assert!(format!("{answer:?}").contains("lb3 is MASTER, but this node rejects"), "{answer:?}");
 }
 
@@ -1114,8 +1117,8 @@ fn a_failing_role_check_is_no_finding_but_an_obstacle_to_a_switchover() {
 
     let reader_returns = cluster("backup maintenance +from2 write_role, master read_role");
     assert_eq!(
-        HandoverQuery::Rejoin { names: Vec::new() }.answer(&reader_returns),
-        HandoverAnswer::Unverified
+        SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&reader_returns),
+        SwitchoverAnswer::Unverified
     );
 }
 

@@ -7,30 +7,35 @@ use vrrpd_proto::plan::ClusterFacts;
 
 use super::poll::Needs;
 use super::service::ControlService;
-use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, ReloadQuery, UnitObservation, observe};
+use crate::nodes::{
+    InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation, observe,
+};
 use crate::state::own_instances;
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
-pub async fn answer_handover_query(service: &ControlService, query: &HandoverQuery) -> HandoverAnswer {
-    if matches!(query, HandoverQuery::After { moved, .. } if moved.is_empty()) {
+pub async fn answer_handover_query(service: &ControlService, query: &SwitchoverQuery) -> SwitchoverAnswer {
+    if matches!(query, SwitchoverQuery::After { moved, .. } if moved.is_empty()) {
         return query.answer(&service.cache().node_views());
     }
-    if matches!(query, HandoverQuery::Rejoin { .. })
+    if matches!(query, SwitchoverQuery::Rejoin { .. })
         && let Some(answer) = allow_or_await_adverts(service, query).await
     {
         return answer;
     }
     if !refresh_reports(service).await {
-        return HandoverAnswer::Unverified;
+        return SwitchoverAnswer::Unverified;
     }
     query.answer(&service.cache().known_nodes())
 }
 
 /// Returns an early answer if leaving maintenance is allowed and may end an outage, which a dead node must not prolong.
 /// Otherwise it waits for acceptable adverts.
-async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery) -> Option<HandoverAnswer> {
+async fn allow_or_await_adverts(
+    service: &ControlService,
+    query: &SwitchoverQuery,
+) -> Option<SwitchoverAnswer> {
     let any_instance =
         |matches: fn(&InstanceReport) -> bool| service.cache().instance_reports().iter().any(matches);
     service.refresh(Needs::Report, Duration::ZERO).await;
@@ -38,7 +43,7 @@ async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery)
     if any_instance(|one| one.is_listening() || one.no_master) {
         service.poll_nodes_briefly().await;
         let answer = query.answer(&service.cache().known_nodes());
-        if !matches!(answer, HandoverAnswer::Refused(_)) {
+        if !matches!(answer, SwitchoverAnswer::Refused(_)) {
             return Some(answer);
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::Utc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::units::Family;
 use vrrpd_proto::bfd::SessionStatus;
@@ -23,8 +24,8 @@ use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use super::verdict_problems::VerdictProblems;
 use crate::api::{
-    BfdProblem, BfdSession, Change, Drain, HistoryState, Instance, InstanceState, Selector, Takeover,
-    Timestamp, WallClock,
+    self, BfdProblem, BfdSession, Change, Drain, HistoryState, Instance, InstanceState, Selector, Takeover,
+    Timestamp, VipStatus, WallClock,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -55,7 +56,7 @@ pub struct StateCache {
     pub nodes: PolledNodes,
     pub(super) overview: OverviewCache,
     pub node_alerts: RaisedAlerts,
-    pub(super) verdict_problems: VerdictProblems,
+    verdict_problems: VerdictProblems,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
@@ -335,6 +336,26 @@ impl StateCache {
     pub(super) fn state_entered(&self, name: &str) -> Option<Timestamp> {
         let (status, _) = self.statuses.get(name)?;
         Some(self.entered(name, status).0)
+    }
+
+    /// Returns the problems of the verdicts on `vips` that `reported` lacks, and records when each began.
+    pub(super) fn verdict_problems(
+        &self,
+        vips: &[VipStatus],
+        reported: &[api::Problem],
+    ) -> Vec<api::Problem> {
+        self.verdict_problems.list(vips, reported, |name, others| self.estimate_start(name, others))
+    }
+
+    /// Estimates when a problem of the instance `name` began that this process sees for the first time. `others` are
+    /// the instance's other problems.
+    fn estimate_start(&self, name: &str, others: &[&api::Problem]) -> Timestamp {
+        let now = Timestamp(Utc::now());
+        if self.monitors_verdicts() {
+            return now;
+        }
+        // This process may have just been started for the request, so the latest change on this node is a better guess.
+        others.iter().map(|other| other.since).chain(self.state_entered(name)).max().unwrap_or(now)
     }
 
     /// Iterates over the instances in configuration order, skipping those whose status has not been reported

@@ -16,7 +16,7 @@ use vrrpd_model::units::Family;
 use super::identity::Identity;
 use crate::api::Selector;
 use crate::dbus;
-use crate::nodes::HandoverQuery;
+use crate::nodes::SwitchoverQuery;
 use crate::privacy::OutputPolicy;
 use crate::snmp::{self, Objects};
 
@@ -35,7 +35,7 @@ pub struct Description {
     pub(crate) track_files: Vec<String>,
     pub(crate) track_processes: Vec<String>,
     pub(super) role_checks: RoleChecks,
-    /// See [`HandoverQuery::advert_timeout`].
+    /// See [`SwitchoverQuery::advert_timeout`].
     pub(crate) advert_timeout: Duration,
     pub(crate) has_virtual_servers: bool,
     /// Whether real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
@@ -172,7 +172,7 @@ impl Description {
             track_files: model.track_files.iter().map(|file| file.name.clone()).collect(),
             track_processes: model.track_processes.iter().map(|process| process.name.clone()).collect(),
             role_checks: model.role_checks.clone(),
-            advert_timeout: HandoverQuery::advert_timeout(model),
+            advert_timeout: SwitchoverQuery::advert_timeout(model),
             has_virtual_servers: !model.virtual_servers.is_empty(),
             removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
             objects: snmp::objects(model, node),

@@ -18,7 +18,7 @@ pub(crate) fn poll_round(cache: &StateCache) -> PollRound {
     let mut round = cluster_round(cache, &views);
     let vips = cache.vips();
     // This dates the problems of the verdicts.
-    cache.verdict_problems.list(cache, &vips, &[]);
+    cache.verdict_problems(&vips, &[]);
     for ((described, _), vip) in cache.instances().zip(&vips) {
         add_outages(&mut round, described.identity, vip, first_peer(&views));
     }

@@ -206,7 +206,7 @@ impl StateCache {
             }
             graded.push(shown);
         }
-        graded.extend(self.verdict_problems.list(self, vips, &graded));
+        graded.extend(self.verdict_problems(vips, &graded));
         Health::new(graded)
     }
 

@@ -71,6 +71,9 @@ impl<'a> RoleFailures<'a> {
             Fault::SyncGroup(group) => !self.by_group.contains_key(&**group),
             _ => self.cause_of(fault).is_none(),
         });
+
+        // The sync group's fault was removed because a role check explains it. If another member also has a fault of
+        // its own, the group would stay in FAULT without that check, so the fault still applies.
         if remaining.is_empty()
             && status.state == State::Fault
             && let Some(group) = described.group.as_deref()

@@ -3,10 +3,8 @@
 use std::cell::{LazyCell, RefCell};
 use std::collections::HashMap;
 
-use chrono::Utc;
 use vrrpd_proto::health::{Code, ObjectKind};
 
-use super::cache::StateCache;
 use crate::api::{Problem, Timestamp, VerdictProblem, VipStatus};
 
 /// When each current problem of a verdict began, by the name of its instance. A verdict itself has no history.
@@ -15,7 +13,13 @@ pub(super) struct VerdictProblems(RefCell<HashMap<String, HashMap<Code, Timestam
 
 impl VerdictProblems {
     /// Returns the problems of `vips`, except those that `reported` has already, as adverts show a split brain.
-    pub(super) fn list(&self, cache: &StateCache, vips: &[VipStatus], reported: &[Problem]) -> Vec<Problem> {
+    /// `start_time` dates a new problem from the name of its instance and that instance's other problems.
+    pub(super) fn list(
+        &self,
+        vips: &[VipStatus],
+        reported: &[Problem],
+        start_time: impl Fn(&str, &[&Problem]) -> Timestamp,
+    ) -> Vec<Problem> {
         let by_instance = LazyCell::new(|| by_instance(reported));
         let mut start_times = self.0.borrow_mut();
         let mut listed = Vec::new();
@@ -23,8 +27,7 @@ impl VerdictProblems {
             let mut earlier = start_times.remove(&vip.name).unwrap_or_default();
             for problem in &vip.problems {
                 let others = by_instance.get(vip.name.as_str()).map_or(&[][..], Vec::as_slice);
-                let since =
-                    earlier.remove(&problem.code).unwrap_or_else(|| start_time(cache, &vip.name, others));
+                let since = earlier.remove(&problem.code).unwrap_or_else(|| start_time(&vip.name, others));
                 start_times.entry(vip.name.clone()).or_default().insert(problem.code, since);
                 if !others.iter().any(|other| other.code.is(problem.code)) {
                     listed.push(to_api(&vip.name, problem, since));
@@ -44,17 +47,6 @@ fn by_instance(problems: &[Problem]) -> HashMap<&str, Vec<&Problem>> {
         }
     }
     index
-}
-
-/// Estimates when a problem of the instance `name` began that this process sees for the first time. `others` are the
-/// instance's other problems.
-fn start_time(cache: &StateCache, name: &str, others: &[&Problem]) -> Timestamp {
-    let now = Timestamp(Utc::now());
-    if cache.monitors_verdicts() {
-        return now;
-    }
-    // This process may have just been started for the request, so the latest change on this node is a better guess.
-    others.iter().map(|other| other.since).chain(cache.state_entered(name)).max().unwrap_or(now)
 }
 
 fn to_api(name: &str, problem: &VerdictProblem, since: Timestamp) -> Problem {

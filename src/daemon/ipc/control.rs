@@ -3,7 +3,7 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery, UnitObservation};
+use vrrpd_control::nodes::{ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
     ServerHistory, StatusBatch,
@@ -85,7 +85,7 @@ pub(crate) enum ToControl {
     /// The last status of the virtual servers before the shutdown removed them.
     ServersRemoved(StatusPage),
     /// Requests a poll of the other nodes for the operator command with this ID.
-    HandoverQuery(u32, HandoverQuery),
+    SwitchoverQuery(u32, SwitchoverQuery),
     /// Asks for a poll of the other nodes, for the plan of a reload. The number identifies the response.
     ReloadQuery(u32, ReloadQuery),
     /// Asks where these instances and sync groups are, and what their client probes show. The number identifies the
@@ -113,8 +113,8 @@ pub(crate) enum FromControl {
     BusCommand(BusCommand),
     /// What a periodic poll of the other nodes has shown.
     NodesPolled(PollRound),
-    /// The response to [`ToControl::HandoverQuery`].
-    HandoverAnswer(u32, HandoverAnswer),
+    /// The response to [`ToControl::SwitchoverQuery`].
+    SwitchoverAnswer(u32, SwitchoverAnswer),
     /// The response to [`ToControl::ReloadQuery`].
     ReloadAnswer(u32, ClusterFacts),
     /// The response to [`ToControl::ObserveVips`]; `None` if the VRRP process does not respond.

@@ -9,7 +9,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use tracing::{error, info};
-use vrrpd_control::nodes::HandoverAnswer;
+use vrrpd_control::nodes::SwitchoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{DrainScope, GlobalDefs, Model};
@@ -32,7 +32,8 @@ use super::reload::{Previews, Recipient, Reload, ReloadEvent, Running};
 use super::reload_policy::ReloadPolicy;
 use super::service_status::ServiceStatus;
 use super::upgrade::{
-    Handover, IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
+    IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
+    UpgradeHandover,
 };
 use crate::cli::Options;
 use crate::daemon::ipc::split_model::SplitModel;
@@ -295,7 +296,7 @@ impl<'a> Supervisor<'a> {
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
-            ChildrenEvent::HandoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
+            ChildrenEvent::SwitchoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
             ChildrenEvent::VipsObserved(number, units) => self.commands.vips_observed(number, units),
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
@@ -346,8 +347,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    fn handle_handover_answer(&mut self, id: u32, answer: HandoverAnswer) {
-        if let HandoverAnswer::Progress { without_drain, .. } = &answer
+    fn handle_handover_answer(&mut self, id: u32, answer: SwitchoverAnswer) {
+        if let SwitchoverAnswer::Progress { without_drain, .. } = &answer
             && !without_drain.is_empty()
         {
             self.children.vrrp_mut().send(&ToVrrp::SuccessorLacksDrain(without_drain.clone()));
@@ -365,7 +366,7 @@ impl<'a> Supervisor<'a> {
             }
             Request::Peers(id, query) => {
                 if !self.children.control_mut().query_handover(id, query) {
-                    self.commands.peers_answered(id, HandoverAnswer::Unverified);
+                    self.commands.peers_answered(id, SwitchoverAnswer::Unverified);
                 }
             }
             Request::Observe(number, names) => {
@@ -767,9 +768,9 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Collects the state that an upgrade passes to the new binary, except for the file descriptors.
-    fn handover(&self) -> Handover {
+    fn handover(&self) -> UpgradeHandover {
         let model = self.config.unpack().into_model();
-        let mut handover = Handover::new(&model, self.pid_files.paths());
+        let mut handover = UpgradeHandover::new(&model, self.pid_files.paths());
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
         handover.default_file = self.options.default_file;

@@ -15,7 +15,7 @@ use super::children::{OverrideFile, StoredUndoLog};
 use super::history::format::{self, Entry};
 use super::node_alerts::NodeAlerts;
 use super::recovery::{Inventory, KernelEntries};
-use super::upgrade::Handover;
+use super::upgrade::UpgradeHandover;
 use crate::daemon::ipc::state_file::Records;
 
 /// The parts of a state file from which a VRRP process resumes, without their keys.
@@ -49,8 +49,8 @@ pub fn inventory(bytes: &[u8], model: &Model) {
 
 /// Parses an upgrade handover for a daemon with the configuration `model`. Returns its replay states and history.
 pub fn handover(bytes: &[u8], model: &Model) -> Option<(Vec<ReplayState>, Vec<InstanceTransition>)> {
-    let handover = Handover::read(bytes).ok()?;
-    assert!(Handover::read(&json(&handover)).is_ok());
+    let handover = UpgradeHandover::read(bytes).ok()?;
+    assert!(UpgradeHandover::read(&json(&handover)).is_ok());
     drop((handover.differs_from(model), handover.known_interfaces(), KernelEntries::all_of(&handover.model)));
     let mut alerts = NodeAlerts::default();
     alerts.restore(&handover.node_alerts);

@@ -149,12 +149,13 @@ pub struct Listener {
 /// What became of the test packets for one [`Endpoint`]. They are for VRID 0 and never leave the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointTests {
-    /// The packet from this host's own address to the group. A unicast endpoint uses the all-hosts group.
+    /// The result of a packet from this host's own address to the group. A unicast endpoint uses the all-hosts group.
     pub own: Option<TestResult>,
-    /// If that packet was looped back on a VMAC or ipvlan, one to the all-hosts group on its parent. It passes the
-    /// parent's ingress chains as adverts do, but the input chains with another interface and destination.
+    /// The result of a second packet, which is sent only if the first was looped back on a VMAC or ipvlan. It goes to
+    /// the all-hosts group on the parent interface. It passes the parent's ingress chains as adverts do, but reaches
+    /// the input chains with another interface and destination.
     pub on_parent: Option<TestResult>,
-    /// For a unicast endpoint, the same packet with each peer's source address.
+    /// For a unicast endpoint, the results of packets like the first, with each peer's address as the source.
     pub peers: Vec<PeerTest>,
 }
 

@@ -7,7 +7,7 @@ use vrrpd_model::config::DrainScope;
 use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 
 use super::action::Action;
-use super::elections::Environment;
+use super::environment::Environment;
 use super::instances::Instances;
 use crate::drain::{Departure, DrainAction, DrainSettings, DrainTarget, Drains, Signal, Tenure};
 use crate::packet::Datagram;

@@ -16,18 +16,16 @@ use super::causes::Causes;
 use super::claims;
 use super::commands::CommandEffect;
 use super::drain_transitions::{self, DrainTransition, UnitHealth, drain_settings};
+use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
-use super::host::HostState;
 use super::index::Index;
 use super::instances::{Instances, Recipient, Removed};
-use super::operator::Operator;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
 use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
-use super::tracking::Tracking;
 use super::vmac_wait::VmacWait;
 use crate::drain::{DrainEvent, Drains, SavedDrain};
 use crate::packet::neighbour::ProbeMark;
@@ -38,22 +36,11 @@ use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
     InstanceId, InterfaceAddress, NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
+    fast_handover,
 };
 
 /// A method of [`Election`] that may change its state.
 type Transition = fn(&mut Election, Instant, &mut dyn Effects);
-
-/// The rest of the engine during one event, and the list that receives its actions.
-pub(super) struct Environment<'a> {
-    pub(super) now: Instant,
-    pub(super) model: &'a Model,
-    pub(super) index: &'a Index,
-    pub(super) host: &'a mut HostState,
-    pub(super) tracking: &'a Tracking,
-    pub(super) operator: &'a mut Operator,
-    pub(super) takeovers: &'a Coordinator,
-    pub(super) out: &'a mut Vec<Action>,
-}
 
 /// All instances and sync groups of a node.
 #[derive(Debug, Default)]
@@ -278,7 +265,7 @@ impl Elections {
             self.notify_group(slot, cx.out);
         } else if !was_overlapping && self.is_overlapping(slot) {
             for sibling in self.groups.siblings(slot) {
-                self.run_election(sibling, cx, Handover::join_overlap);
+                self.run_election(sibling, cx, fast_handover::join_overlap);
             }
             self.notify_group(slot, cx.out);
         } else if was_handing_over && election.script_state() == State::Master {
@@ -482,7 +469,7 @@ impl Elections {
                 instance.handle_claim(now, &name, &seen, out)
             });
             if self.is_overlapping(slot) {
-                self.drain_if_announced(slot, now);
+                self.shorten_overlap_if_announced(slot, now);
                 cx.out.push(Action::ReadClaims);
             }
         }
@@ -673,7 +660,7 @@ impl Elections {
             CommandEffect::Offer(slots, deadline) => {
                 for slot in &slots {
                     self.run_election(*slot, cx, |election, now, out| {
-                        Handover::offer(election, now, deadline, out)
+                        fast_handover::offer(election, now, deadline, out)
                     });
                 }
                 if let Some(slot) = slots.first() {
@@ -757,14 +744,14 @@ impl Elections {
 
     /// Shortens the overlap once the successor has announced the VIPs of every member. The first overlap that ends
     /// releases the whole group.
-    fn drain_if_announced(&mut self, slot: Slot, now: Instant) {
+    fn shorten_overlap_if_announced(&mut self, slot: Slot, now: Instant) {
         let is_announced =
             |slot: &Slot| self.instances[*slot].election().handover().is_some_and(Handover::is_announced);
         if is_announced(&slot)
             && self.groups.with_siblings(slot).iter().all(is_announced)
             && let Some(handover) = self.instances[slot].election_mut().handover_mut()
         {
-            handover.drain(now);
+            handover.shorten_overlap(now);
             self.instances.reschedule(slot);
         }
     }
@@ -772,7 +759,7 @@ impl Elections {
     /// Returns, by slot, how long a shutdown waits for the successor. The members of a sync group wait equally long.
     fn waits_at_stop(&self) -> Vec<Duration> {
         let own_wait = |instance: &Instance| {
-            Handover::time_to_successor(instance.election()).min(Handover::MAX_WAIT_AT_STOP)
+            fast_handover::time_to_successor(instance.election()).min(Handover::MAX_WAIT_AT_STOP)
         };
         let mut waits: Vec<Duration> = self.instances.iter().map(own_wait).collect();
         for members in self.groups.member_lists() {
@@ -950,7 +937,7 @@ impl Elections {
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
             let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
-            if is_resigning && Handover::is_possible(self.instances[slot].election(), now) {
+            if is_resigning && fast_handover::is_possible(self.instances[slot].election(), now) {
                 self.run_instance(slot, cx, |instance, out| instance.begin_stop(now, now + wait, out));
                 continue;
             }

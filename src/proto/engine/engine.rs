@@ -16,7 +16,8 @@ use super::commands::{
     AdminOverride, Clock, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, TargetOutcome, Unmanaged,
 };
-use super::elections::{Elections, Environment};
+use super::elections::Elections;
+use super::environment::Environment;
 use super::event::Event;
 use super::host::HostState;
 use super::index::Index;

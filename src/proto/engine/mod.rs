@@ -14,6 +14,7 @@ mod drain_transitions;
 mod elections;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
+mod environment;
 mod event;
 mod foreign_routers;
 mod former_names;

@@ -30,7 +30,7 @@ pub(super) struct OwnInterfaces {
 #[derive(Debug)]
 struct Wanted {
     interface: Arc<OwnInterface>,
-    requested: Option<(InterfaceRequest, Instant)>,
+    requested: Option<SentRequest>,
     /// Whether the VMAC or ipvlan interface has ever been up. If it has and is down now, an administrator has
     /// set it down.
     was_up: bool,
@@ -112,14 +112,27 @@ impl OwnInterfaces {
             let found = interfaces.by_name(&wanted.interface.name);
             wanted.was_up = found.is_some_and(|link| link.up || wanted.was_up);
             let request = missing(&wanted.interface, interfaces, wanted.was_up);
-            let is_pending = |(sent, at): &(_, Instant)| Some(sent) == request.as_ref() && now < *at + RETRY;
-            if !wanted.requested.as_ref().is_some_and(is_pending) {
-                wanted.requested = request.clone().map(|request| (request, now));
-                out.extend(request.map(Action::CreateInterface));
+            let Some(request) = request else {
+                wanted.requested = None;
+                continue;
+            };
+            if wanted.requested.as_ref().is_some_and(|sent| sent.request == request && now < sent.retry_at) {
+                continue;
             }
+            wanted.requested = Some(SentRequest { request: request.clone(), retry_at: now + RETRY });
+            out.push(Action::CreateInterface(request));
         }
-        self.retry = self.wanted.iter().filter_map(|wanted| Some(wanted.requested.as_ref()?.1 + RETRY)).min();
+
+        let sent = self.wanted.iter().filter_map(|wanted| wanted.requested.as_ref());
+        self.retry = sent.map(|sent| sent.retry_at).min();
     }
+}
+
+/// A request whose result has not appeared in the interface table yet.
+#[derive(Debug)]
+struct SentRequest {
+    request: InterfaceRequest,
+    retry_at: Instant,
 }
 
 /// Returns the request to create or correct a VMAC or ipvlan interface; `None` if it is correct or its parent

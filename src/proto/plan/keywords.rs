@@ -208,7 +208,8 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     join([], [global, mail_and_snmp(&old.global, &new.global), top_level].concat())
 }
 
-/// Compares the email and SNMP settings. The `smtp_alert` keywords are stored with the latter, because SNMP reports them.
+/// Compares the email and SNMP settings. `smtp_alert` and its variants count as email settings, although
+/// `Snmp::mail_alerts` stores them for the MIB.
 fn mail_and_snmp(old: &GlobalDefs, new: &GlobalDefs) -> Vec<&'static str> {
     let mut keywords = Vec::new();
     if old.mail != new.mail || old.snmp.mail_alerts != new.snmp.mail_alerts {

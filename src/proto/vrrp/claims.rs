@@ -99,8 +99,9 @@ impl Claims {
         self.receive_claim(interface, seen, claimant, monitor, cx);
     }
 
-    /// Announces the VIPs after an ordinary probe, which vrrpd 0.9.0 sends when it has released them. A second master
-    /// probes too, so during a conflict the announcement waits for its end.
+    /// Announces the VIPs when another host sends an ordinary probe for one. A peer with vrrpd 0.9.0 sends that probe
+    /// after it has removed its own copy of the VIPs, so clients may still have its MAC address. A second master also
+    /// probes, so during a conflict this node announces only when the conflict has ended.
     fn receive_probe(
         &mut self,
         seen: &Sighting,

@@ -174,10 +174,7 @@ impl Election {
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
             Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
             Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
-            Phase::Leaving(mut handover) => {
-                handover.receive(self, now, datagram.source, advert);
-                self.phase = Phase::Leaving(handover);
-            }
+            Phase::Leaving(handover) => self.receive_in_handover(handover, now, datagram.source, advert),
         }
         false
     }
@@ -188,7 +185,7 @@ impl Election {
             if !handover.is_overlapping() {
                 warn!(instance = %self.name, "no other node has taken over yet; removing the VIPs");
             }
-            handover.send_last_advert(self, now, out);
+            self.send_last_advert(handover, now, out);
             out.apply(self, Effect::RemoveVips);
         } else if self.is_master() {
             self.send_resignation(now, out);
@@ -1064,7 +1061,7 @@ impl Election {
         } else if let Some(handover) = self.handover()
             && let Some(Successor { peer, interval }) = handover.successor()
         {
-            handover.send_last_advert(self, now, out);
+            self.send_last_advert(handover, now, out);
             self.yield_to(now, peer, interval, out);
         } else if self.is_master() {
             out.apply(self, Effect::RemoveVips);
@@ -1154,13 +1151,51 @@ impl Election {
     }
 }
 
-/// The transitions that `fast_handover` needs. [`Handover`] and [`super::ElectionCalls`] decide when they happen.
+/// The transitions that `fast_handover` needs. [`super::fast_handover`] and [`super::ElectionCalls`] begin them.
 impl Election {
     /// Makes a master stop advertising and keep its VIPs, until `handover` ends.
     pub(super) fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
         self.phase = Phase::Leaving(handover);
         out.apply(self, Effect::DropRefusals);
         out.apply(self, Effect::ReportState);
+    }
+
+    /// Records the first acceptable advert, and whether its sender resigns again. No advert is answered.
+    fn receive_in_handover(
+        &mut self,
+        mut handover: Handover,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+    ) {
+        if handover.successor().is_some() {
+            handover.record_later_advert(advert.priority);
+        } else if let WirePriority::Is(priority) = advert.priority {
+            let peer = Peer { address: from, priority };
+            if self.switchover_role.refuses(priority) {
+                self.set_switchover_role(SwitchoverRole::Refused(from, priority));
+            } else if handover.is_offer() || self.peer_wins(peer) {
+                info!(instance = %self.name, "{from} is taking over with priority {priority}");
+                handover.accept_successor(now, Successor { peer, interval: advert.interval });
+            }
+        }
+        self.phase = Phase::Leaving(handover);
+    }
+
+    /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
+    /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
+    fn send_last_advert(&self, handover: Handover, now: Instant, out: &mut dyn Effects) {
+        let Some(successor) = handover.successor() else { return };
+        if !self.settings.higher_prio_send_advert || handover.has_successor_resigned() {
+            return;
+        }
+
+        let lowest = Priority::clamped(1);
+        if self.peer_wins(successor.peer) {
+            self.send(now, WirePriority::Is(self.priority()), out);
+        } else if successor.peer.priority > lowest {
+            self.send(now, WirePriority::Is(lowest), out);
+        }
     }
 
     pub fn handover(&self) -> Option<Handover> {

@@ -4,23 +4,15 @@
 //! The overlap, in which both nodes have the VIPs, is as short as possible. This node's kernel still answers ARP and
 //! sends from the virtual MAC address, which can attract new clients and the switch.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
-use tracing::info;
 use vrrpd_model::config::GlobalDefs;
-use vrrpd_model::units::{AdvertInterval, Instant, Priority, WirePriority, skew};
+use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
-use super::election::{Effects, Election};
 use super::state::Peer;
-use super::switchover_role::SwitchoverRole;
-use crate::packet::ReceivedAdvert;
 
 /// The time after the successor's announcement in which requests that were already under way are answered.
-const DRAIN_TIME: Duration = Duration::from_millis(5);
-
-/// How long after the end of its skew time a successor's first advert may arrive.
-const SUCCESSOR_DELAY: Duration = Duration::from_millis(50);
+const OVERLAP_AFTER_ANNOUNCEMENT: Duration = Duration::from_millis(5);
 
 /// How many priority 0 adverts a master sends when it resigns. A backup that receives none waits for three intervals.
 pub(super) const ADVERTS_PER_RESIGNATION: usize = 3;
@@ -63,41 +55,14 @@ impl Handover {
     pub const MAX_WAIT_AT_STOP: Duration =
         GlobalDefs::MAX_HANDOVER_AT_STOP.saturating_sub(Duration::from_millis(150));
 
-    /// Whether the instance is a master that can keep its VIPs until a successor has them. One that was stalled may have
-    /// been replaced already.
-    pub fn is_possible(election: &Election, now: Instant) -> bool {
-        election.settings().fast_handover && election.is_master() && !election.is_stalled(now)
-    }
-
-    /// Returns how long after a priority 0 advert the first advert of any backup can take.
-    pub fn time_to_successor(election: &Election) -> Duration {
-        skew(Priority::clamped(1), election.settings().advert_interval) + SUCCESSOR_DELAY
-    }
-
-    /// Makes a master send priority 0, and keep its VIPs while it waits until `deadline` for a successor.
-    pub fn offer(election: &mut Election, now: Instant, deadline: Instant, out: &mut dyn Effects) {
-        if let Some(handover) = election.handover_mut() {
-            handover.end_by(deadline);
-        } else if election.is_master() {
-            election.send_resignation(now, out);
-            info!(instance = %election.name(), "keeping the VIPs until another node takes over");
-            let offer = Self {
-                is_offer: true,
-                progress: Progress::Waiting,
-                successor: None,
-                has_successor_resigned: false,
-                deadline,
-            };
-            election.begin_handover(offer, out);
-        }
-    }
-
-    /// Begins a master's overlap, because another member of its sync group has a successor.
-    pub fn join_overlap(election: &mut Election, now: Instant, out: &mut dyn Effects) {
-        if let Some(handover) = election.handover_mut() {
-            handover.begin_overlap(now);
-        } else if election.is_master() {
-            election.begin_handover(Self::preemption(now, None), out);
+    /// Begins the wait of a master that has sent priority 0.
+    pub(super) fn offer(deadline: Instant) -> Self {
+        Self {
+            is_offer: true,
+            progress: Progress::Waiting,
+            successor: None,
+            has_successor_resigned: false,
+            deadline,
         }
     }
 
@@ -113,51 +78,22 @@ impl Handover {
     }
 
     /// Ends the wait for a successor. An overlap that has begun is not extended.
-    fn begin_overlap(&mut self, now: Instant) {
+    pub(super) fn begin_overlap(&mut self, now: Instant) {
         if self.progress == Progress::Waiting {
             self.progress = Progress::Advertised;
             self.deadline = now + Self::MAX_OVERLAP;
         }
     }
 
-    /// Records the first acceptable advert, and whether its sender resigns again. No advert is answered.
-    pub(super) fn receive(
-        &mut self,
-        election: &mut Election,
-        now: Instant,
-        from: IpAddr,
-        advert: &ReceivedAdvert<'_>,
-    ) {
-        if self.successor.is_some() {
-            self.has_successor_resigned = advert.priority == WirePriority::Release;
-            return;
-        }
-
-        let WirePriority::Is(priority) = advert.priority else { return };
-        let peer = Peer { address: from, priority };
-        if election.switchover_role().refuses(priority) {
-            election.set_switchover_role(SwitchoverRole::Refused(from, priority));
-        } else if self.is_offer || election.peer_wins(peer) {
-            info!(instance = %election.name(), "{from} is taking over with priority {priority}");
-            self.successor = Some(Successor { peer, interval: advert.interval });
-            self.begin_overlap(now);
-        }
+    /// Records the first acceptable advert.
+    pub(super) fn accept_successor(&mut self, now: Instant, successor: Successor) {
+        self.successor = Some(successor);
+        self.begin_overlap(now);
     }
 
-    /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
-    /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
-    pub(super) fn send_last_advert(self, election: &Election, now: Instant, out: &mut dyn Effects) {
-        let Some(successor) = self.successor else { return };
-        if !election.settings().higher_prio_send_advert || self.has_successor_resigned {
-            return;
-        }
-
-        let lowest = Priority::clamped(1);
-        if election.peer_wins(successor.peer) {
-            election.send(now, WirePriority::Is(election.priority()), out);
-        } else if successor.peer.priority > lowest {
-            election.send(now, WirePriority::Is(lowest), out);
-        }
+    /// Records an advert that follows the successor's first one.
+    pub(super) fn record_later_advert(&mut self, priority: WirePriority) {
+        self.has_successor_resigned = priority == WirePriority::Release;
     }
 
     /// Records the successor's announcement of the last VIP. It begins the overlap if the successor's advert was lost.
@@ -167,11 +103,11 @@ impl Handover {
     }
 
     /// Shortens the overlap, because the successor has announced all VIPs of the instance and its sync group.
-    pub fn drain(&mut self, now: Instant) {
-        self.end_by(now + DRAIN_TIME);
+    pub fn shorten_overlap(&mut self, now: Instant) {
+        self.end_by(now + OVERLAP_AFTER_ANNOUNCEMENT);
     }
 
-    fn end_by(&mut self, deadline: Instant) {
+    pub(super) fn end_by(&mut self, deadline: Instant) {
         self.deadline = self.deadline.min(deadline);
     }
 

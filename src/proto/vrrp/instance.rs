@@ -24,7 +24,7 @@ use super::counters::{CompactCounters, Counters};
 use super::effect::Effect;
 use super::election::{Effects, Election};
 use super::election_call::{CallSpacing, ElectionCalls};
-use super::handover::Handover;
+use super::fast_handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::notifier::{Notifier, notice};
 use super::reason::Reason;
@@ -345,7 +345,7 @@ impl Instance {
         // Unlike a switchover in progress, a shutdown accepts any successor.
         self.set_switchover_role(SwitchoverRole::Idle);
         self.end_with(now, NoticeKind::Stopped, out, |election, out| {
-            Handover::offer(election, now, deadline, out)
+            fast_handover::offer(election, now, deadline, out)
         });
     }
 

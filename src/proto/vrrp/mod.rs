@@ -23,6 +23,7 @@ mod counters;
 mod effect;
 mod election;
 mod election_call;
+pub mod fast_handover;
 mod handover;
 mod instance;
 mod last_stamps;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::Utc;
 use vrrpd::daemon::fuzz::node_reply;
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, NodeReport};
+use vrrpd_control::nodes::{NodeReport, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::text::{self, Style};
 
 use super::node::{MODEL, Node, request};
@@ -38,13 +38,14 @@ pub(super) fn run(input: &[u8]) {
         assert_printable(&condition.sentence);
     }
     for to in [None, Some(views[1].address.to_string()), Some("lb2".to_owned())] {
-        let before = HandoverQuery::Before { names: Vec::new(), to: to.clone(), release: false };
-        if let HandoverAnswer::Refused(message) | HandoverAnswer::UnknownNode(message) = before.answer(&views)
+        let before = SwitchoverQuery::Before { names: Vec::new(), to: to.clone(), release: false };
+        if let SwitchoverAnswer::Refused(message) | SwitchoverAnswer::UnknownNode(message) =
+            before.answer(&views)
         {
             assert_printable(&message);
         }
         let moved = vec!["both".to_owned(), "db".to_owned()];
-        HandoverQuery::After { moved, to, peers: vec![views[1].address.ip()] }.answer(&views);
+        SwitchoverQuery::After { moved, to, peers: vec![views[1].address.ip()] }.answer(&views);
     }
 
     let [nodes, page, metrics] = ["/v1/nodes", "/", "/metrics"]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_control::api::VipVerdict;
-use vrrpd_control::nodes::{Assessment, FindingKind, HandoverAnswer, HandoverQuery, NodeView};
+use vrrpd_control::nodes::{Assessment, FindingKind, NodeView, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_proto::engine::OperatorAction;
 
 use super::cluster::{Cluster, Outcome};
@@ -32,14 +32,14 @@ pub(super) struct Comparison<'a> {
     pub(super) scenario: &'a Scenario,
     /// The node on which the command runs.
     pub(super) node: usize,
-    pub(super) answer: HandoverAnswer,
+    pub(super) answer: SwitchoverAnswer,
     pub(super) outcome: Outcome,
     /// Whether the faulty node had the VIPs when the fault began.
     pub(super) is_fault_on_master: bool,
     /// The nodes whose `status` shows a standby without reservation.
     showing_standby: Vec<usize>,
     /// The master's answer to a switchover without options, if there is a master.
-    plain_answer: Option<HandoverAnswer>,
+    plain_answer: Option<SwitchoverAnswer>,
 }
 
 impl<'a> Comparison<'a> {
@@ -80,27 +80,28 @@ impl<'a> Comparison<'a> {
         let is_harmful = !self.outcome.is_served || self.outcome.outage > self.normal_outage();
         let has_succeeded = self.is_rejoin() || self.has_moved();
         match self.answer {
-            HandoverAnswer::Refused(_) if has_succeeded && !is_harmful => {
+            SwitchoverAnswer::Refused(_) if has_succeeded && !is_harmful => {
                 Some(Disagreement::RefusedButHarmless)
             }
-            HandoverAnswer::Refused(_) => None,
-            HandoverAnswer::UnknownNode(_) | HandoverAnswer::Progress { .. } => {
+            SwitchoverAnswer::Refused(_) => None,
+            SwitchoverAnswer::UnknownNode(_) | SwitchoverAnswer::Progress { .. } => {
                 panic!("unexpected answer: {self:?}")
             }
             _ if is_harmful => Some(Disagreement::AllowedButHarmful),
-            HandoverAnswer::Verified if !has_succeeded => Some(Disagreement::VerifiedButNotMoved),
-            HandoverAnswer::Verified | HandoverAnswer::Unverified => None,
+            SwitchoverAnswer::Verified if !has_succeeded => Some(Disagreement::VerifiedButNotMoved),
+            SwitchoverAnswer::Verified | SwitchoverAnswer::Unverified => None,
         }
     }
 
     fn judge_status(&self) -> Option<Disagreement> {
-        if !self.showing_standby.is_empty() && matches!(self.plain_answer, Some(HandoverAnswer::Refused(_))) {
+        if !self.showing_standby.is_empty() && matches!(self.plain_answer, Some(SwitchoverAnswer::Refused(_)))
+        {
             return Some(Disagreement::StandbyButRefused);
         }
 
         let is_healthy = self.scenario.fault == Fault::None && !self.is_rejoin();
         let is_trusted = self.showing_standby.len() == self.scenario.layout.nodes()
-            && self.plain_answer == Some(HandoverAnswer::Verified);
+            && self.plain_answer == Some(SwitchoverAnswer::Verified);
         if is_healthy && !is_trusted {
             return Some(Disagreement::HealthyButDoubted);
         }
@@ -138,11 +139,11 @@ fn shows_standby(views: &[NodeView]) -> bool {
         && !kinds.any(|kind| matches!(kind, FindingKind::NodeDegraded | FindingKind::NoStandby))
 }
 
-fn query(scenario: &Scenario, command: Command) -> HandoverQuery {
+fn query(scenario: &Scenario, command: Command) -> SwitchoverQuery {
     let names = vec![scenario.layout.unit().to_owned()];
     match command {
-        Command::MaintenanceOff { .. } => HandoverQuery::Rejoin { names },
-        _ => HandoverQuery::Before {
+        Command::MaintenanceOff { .. } => SwitchoverQuery::Rejoin { names },
+        _ => SwitchoverQuery::Before {
             names,
             to: command.target().map(node_name),
             release: command.has_release(),
@@ -151,8 +152,8 @@ fn query(scenario: &Scenario, command: Command) -> HandoverQuery {
 }
 
 /// Returns what the supervisor sends to the VRRP process. A refused command runs as if it had been verified.
-fn action(command: Command, answer: &HandoverAnswer) -> OperatorAction {
-    let is_unverified = *answer == HandoverAnswer::Unverified;
+fn action(command: Command, answer: &SwitchoverAnswer) -> OperatorAction {
+    let is_unverified = *answer == SwitchoverAnswer::Unverified;
     match command {
         Command::MaintenanceOff { .. } => OperatorAction::LeaveMaintenance,
         Command::Switchover { release, .. } if is_unverified => OperatorAction::SwitchOver { release },

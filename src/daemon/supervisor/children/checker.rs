@@ -38,7 +38,7 @@ use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::supervised::{ChildExit, Condition, Event, Supervised, WorkerKind};
 use crate::daemon::process::tls_reader::{TlsReader, ca_files};
-use crate::daemon::supervisor::upgrade::{CheckerState, Handover};
+use crate::daemon::supervisor::upgrade::{CheckerState, UpgradeHandover};
 use crate::daemon::systemd;
 use crate::dump::Dump;
 
@@ -646,7 +646,7 @@ impl CheckerProcess {
 
     /// Restores the checker process's state that the previous binary has handed over. `config` is the
     /// configuration that runs from now on.
-    pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &Handover) {
+    pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &UpgradeHandover) {
         let CheckerState { has_filled_table, quorum_pending, resume, undo, marks, proven } =
             handover.checker.clone();
         self.proven = proven.into_iter().collect();

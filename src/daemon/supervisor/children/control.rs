@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use vrrpd_control::nodes::{HandoverQuery, ReloadQuery};
+use vrrpd_control::nodes::{ReloadQuery, SwitchoverQuery};
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
@@ -241,8 +241,8 @@ impl ControlProcess {
     }
 
     /// Asks the control process to poll the other nodes for the command `id`. Returns false if it is not running.
-    pub(crate) fn query_handover(&mut self, id: u32, query: HandoverQuery) -> bool {
-        self.process.send(&ToControl::HandoverQuery(id, query));
+    pub(crate) fn query_handover(&mut self, id: u32, query: SwitchoverQuery) -> bool {
+        self.process.send(&ToControl::SwitchoverQuery(id, query));
         self.process.is_running()
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use vrrpd_control::nodes::{HandoverAnswer, UnitObservation};
+use vrrpd_control::nodes::{SwitchoverAnswer, UnitObservation};
 use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
@@ -24,7 +24,7 @@ use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::supervised::{ChildExit, Event};
 use crate::daemon::supervisor::node_alerts::NodeAlerts;
-use crate::daemon::supervisor::upgrade::{Handover, OpenFiles};
+use crate::daemon::supervisor::upgrade::{OpenFiles, UpgradeHandover};
 use crate::dump::Dump;
 
 /// The supervisor's long-running child processes.
@@ -57,7 +57,7 @@ pub(crate) enum ChildrenEvent {
     /// The reply to the `vrrpd server` command with this ID.
     ServerReply(u32, String),
     /// What a poll of the other nodes means for the command with this ID.
-    HandoverAnswer(u32, HandoverAnswer),
+    SwitchoverAnswer(u32, SwitchoverAnswer),
     /// The answer to the request with this number, for a command that verifies its move.
     VipsObserved(u32, Option<Vec<UnitObservation>>),
     /// Emails from the checker process, or for alerts about other nodes.
@@ -283,8 +283,8 @@ impl Children {
                 }
                 return Some(ChildrenEvent::ProblemsRequested(at));
             }
-            FromControl::HandoverAnswer(id, answer) => {
-                return Some(ChildrenEvent::HandoverAnswer(id, answer));
+            FromControl::SwitchoverAnswer(id, answer) => {
+                return Some(ChildrenEvent::SwitchoverAnswer(id, answer));
             }
             FromControl::VipsObserved(number, units) => {
                 return Some(ChildrenEvent::VipsObserved(number, units));
@@ -328,7 +328,7 @@ impl Children {
     }
 
     /// Adds the checker's state, the alerts about other nodes and the history of state changes to an upgrade handover.
-    pub(crate) fn save(&self, handover: &mut Handover) {
+    pub(crate) fn save(&self, handover: &mut UpgradeHandover) {
         handover.checker = self.checker.save();
         handover.node_alerts = self.node_alerts.save();
         handover.add_changes(self.control.changes());

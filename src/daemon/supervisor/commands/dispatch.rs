@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, UnitObservation};
+use vrrpd_control::nodes::{SwitchoverAnswer, SwitchoverQuery, UnitObservation};
 use vrrpd_control::verification::MoveCommand;
 use vrrpd_control::{
     COMMAND_SOCKET, Conclusion, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of,
@@ -46,7 +46,7 @@ pub(crate) enum Request {
     /// An operator command for the VRRP process.
     Vrrp(OperatorCommand),
     /// A query for the control process, whose answer must be passed to [`Commands::peers_answered`].
-    Peers(CommandId, HandoverQuery),
+    Peers(CommandId, SwitchoverQuery),
     /// A request to the control process, whose answer must be passed to [`Commands::vips_observed`] with the number.
     Observe(u32, Vec<String>),
 }
@@ -300,7 +300,7 @@ impl Commands {
     }
 
     /// Records the answer to a [`Request::Peers`].
-    pub(crate) fn peers_answered(&mut self, id: CommandId, answer: HandoverAnswer) {
+    pub(crate) fn peers_answered(&mut self, id: CommandId, answer: SwitchoverAnswer) {
         self.peer_checks.record(id, answer);
     }
 

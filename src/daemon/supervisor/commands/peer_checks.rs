@@ -10,7 +10,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
+use vrrpd_control::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::{Conclusion, handed_over, named_peers};
 use vrrpd_model::config::Model;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
@@ -44,7 +44,7 @@ pub(super) struct PeerChecks {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// Send this query to the control process, and pass its answer to [`PeerChecks::record`].
-    Ask(CommandId, HandoverQuery),
+    Ask(CommandId, SwitchoverQuery),
     Execute(OperatorCommand),
     /// Reply with this message without executing the command.
     Refuse(CommandId, String),
@@ -60,7 +60,7 @@ struct Check {
     /// When to send the query or, once it has been sent, to stop waiting for the answer.
     due: Instant,
     is_sent: bool,
-    answer: Option<HandoverAnswer>,
+    answer: Option<SwitchoverAnswer>,
 }
 
 enum Stage {
@@ -78,7 +78,7 @@ enum Stage {
 impl PeerChecks {
     pub(super) fn configure(&mut self, model: &Model) {
         self.is_enabled = !model.global.nodes.is_empty();
-        self.advert_timeout = HandoverQuery::advert_timeout(model);
+        self.advert_timeout = SwitchoverQuery::advert_timeout(model);
     }
 
     pub(super) fn is_busy(&self) -> bool {
@@ -119,7 +119,7 @@ impl PeerChecks {
     }
 
     /// Records the control process's answer to [`Step::Ask`].
-    pub(super) fn record(&mut self, id: CommandId, answer: HandoverAnswer) {
+    pub(super) fn record(&mut self, id: CommandId, answer: SwitchoverAnswer) {
         if let Some(check) = self.checks.iter_mut().find(|check| check.id == id && check.is_sent) {
             check.answer = Some(answer);
         }
@@ -151,7 +151,7 @@ impl PeerChecks {
                 check.is_sent = true;
                 check.due = now + ControlProcess::POLL_TIMEOUT;
                 let query = check.stage.query(self.targets.get(&check.id).cloned());
-                if matches!(query, HandoverQuery::Rejoin { .. }) {
+                if matches!(query, SwitchoverQuery::Rejoin { .. }) {
                     check.due += self.advert_timeout;
                 }
                 return Some(Step::Ask(check.id, query));
@@ -171,19 +171,21 @@ impl PeerChecks {
     /// Acts on an answer or its timeout. Returns `None` if the nodes are to be polled again.
     fn advance(&mut self, now: Instant, Check { id, stage, answer, .. }: Check) -> Option<Step> {
         Some(match (stage, answer) {
-            (Stage::Before(_), Some(HandoverAnswer::Refused(message))) => Step::Refuse(id, message),
-            (Stage::Before(command), Some(HandoverAnswer::Verified)) => Step::Execute(OperatorCommand {
+            (Stage::Before(_), Some(SwitchoverAnswer::Refused(message))) => Step::Refuse(id, message),
+            (Stage::Before(command), Some(SwitchoverAnswer::Verified)) => Step::Execute(OperatorCommand {
                 action: verified(command.action).unwrap_or(command.action),
                 ..command
             }),
-            (Stage::Before(_), Some(HandoverAnswer::UnknownNode(message))) => Step::UnknownNode(id, message),
+            (Stage::Before(_), Some(SwitchoverAnswer::UnknownNode(message))) => {
+                Step::UnknownNode(id, message)
+            }
             (Stage::Before(_), _) if self.targets.contains_key(&id) => {
                 Step::Refuse(id, NOT_POLLED.to_owned())
             }
             (Stage::Before(command), _) => Step::Execute(command),
             (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
                 let (reported, peers) = match answer {
-                    Some(HandoverAnswer::Progress { takeovers, peers, .. }) => (takeovers, peers),
+                    Some(SwitchoverAnswer::Progress { takeovers, peers, .. }) => (takeovers, peers),
                     _ => (Vec::new(), PeerNames::default()),
                 };
                 if reported.iter().any(|one| matches!(one, Progress::Waiting(_))) {
@@ -212,18 +214,18 @@ impl PeerChecks {
 }
 
 impl Stage {
-    fn query(&self, to: Option<String>) -> HandoverQuery {
+    fn query(&self, to: Option<String>) -> SwitchoverQuery {
         match self {
             Self::Before(OperatorCommand { names, action, .. }) if is_rejoin(*action) => {
-                HandoverQuery::Rejoin { names: names.clone() }
+                SwitchoverQuery::Rejoin { names: names.clone() }
             }
             Self::Before(OperatorCommand { names, action, .. }) => {
                 let release =
                     matches!(verified(*action), Some(OperatorAction::VerifiedHandover { release: true, .. }));
-                HandoverQuery::Before { names: names.clone(), to, release }
+                SwitchoverQuery::Before { names: names.clone(), to, release }
             }
             Self::After { reply, .. } => {
-                HandoverQuery::After { moved: handed_over(reply), to, peers: named_peers(reply) }
+                SwitchoverQuery::After { moved: handed_over(reply), to, peers: named_peers(reply) }
             }
         }
     }
@@ -266,8 +268,8 @@ mod tests {
         OperatorCommand { id: 1, names: Vec::new(), action, info: Arc::default() }
     }
 
-    fn answer(progress: Progress) -> HandoverAnswer {
-        HandoverAnswer::Progress {
+    fn answer(progress: Progress) -> SwitchoverAnswer {
+        SwitchoverAnswer::Progress {
             takeovers: vec![progress],
             peers: PeerNames::default(),
             without_drain: Vec::new(),
@@ -296,7 +298,7 @@ mod tests {
         let (mut checks, mut now) = (enabled(), Instant::now());
         assert!(checks.before(command(OperatorAction::ForceSwitchOver { release: false }), None).is_some());
         assert!(checks.before(switchover(), None).is_none());
-        assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Before { .. })));
+        assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, SwitchoverQuery::Before { .. })));
         assert_eq!(next(&mut checks, &mut now), Step::Execute(switchover()));
         assert!(!checks.is_busy());
     }
@@ -305,13 +307,13 @@ mod tests {
     fn a_maintenance_ends_unless_the_control_process_refuses() {
         let (leave, back) = (OperatorAction::LeaveMaintenance, OperatorAction::Return);
         for (action, answer, expected) in [
-            (leave, HandoverAnswer::Unverified, Step::Execute(command(leave))),
-            (leave, HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
-            (back, HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+            (leave, SwitchoverAnswer::Unverified, Step::Execute(command(leave))),
+            (leave, SwitchoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+            (back, SwitchoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
         ] {
             let (mut checks, mut now) = (enabled(), Instant::now());
             assert_eq!(checks.before(command(action), None), None);
-            assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Rejoin { .. })));
+            assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, SwitchoverQuery::Rejoin { .. })));
             checks.record(1, answer);
             assert_eq!(next(&mut checks, &mut now), expected);
         }

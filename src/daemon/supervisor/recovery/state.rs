@@ -17,7 +17,7 @@ use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::state_file::{Records, StateFile, build_hash};
 use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig};
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::supervisor::upgrade::{Handover, SavedInstance};
+use crate::daemon::supervisor::upgrade::{SavedInstance, UpgradeHandover};
 
 /// Everything that is needed to resume the work of a VRRP process, or to undo it.
 pub(crate) struct Recovery {
@@ -52,7 +52,7 @@ impl Recovery {
         pid_file: &Path,
         has_vrrp: bool,
         model: &Model,
-        handover: Option<&Handover>,
+        handover: Option<&UpgradeHandover>,
     ) -> io::Result<Self> {
         let states = RunFile::beside(pid_file, "state");
         let inventory = RunFile::beside(pid_file, "inventory").filter(|_| has_vrrp);
@@ -96,7 +96,7 @@ impl Recovery {
     pub(crate) fn inherit(
         &mut self,
         model: &Model,
-        handover: &Handover,
+        handover: &UpgradeHandover,
         records: &Records,
         is_changed: bool,
     ) -> Vec<ResumeState> {
@@ -114,7 +114,7 @@ impl Recovery {
     }
 
     /// Adds the state of the instances of `model`, and the changed sysctls, to an upgrade handover.
-    pub(crate) fn save(&self, model: &Model, handover: &mut Handover) {
+    pub(crate) fn save(&self, model: &Model, handover: &mut UpgradeHandover) {
         let save = |instance: &Arc<VrrpInstance>| {
             let instance = instance.key();
             SavedInstance { number: build_hash(&instance), memory: self.replay_state(&instance), instance }

@@ -9,7 +9,7 @@ use vrrpd_model::units::IfName;
 
 use crate::daemon::ipc::vrrp::MAX_SEEN_INTERFACES;
 use crate::daemon::supervisor::kernel_model::interface_names;
-use crate::daemon::supervisor::upgrade::Handover;
+use crate::daemon::supervisor::upgrade::UpgradeHandover;
 
 /// Interfaces that the running configuration names, and those that have existed since the daemon started.
 #[derive(Debug)]
@@ -22,10 +22,10 @@ pub(super) struct KnownInterfaces {
 
 impl KnownInterfaces {
     /// Collects the interface names of the configuration `model`, and after an upgrade those that the old binary saw.
-    pub(super) fn new(model: &Model, handover: Option<&Handover>) -> Self {
+    pub(super) fn new(model: &Model, handover: Option<&UpgradeHandover>) -> Self {
         let mut known = Self { configured: HashSet::new(), seen: VecDeque::new() };
         known.set_configuration(model);
-        known.record(handover.map(Handover::known_interfaces).unwrap_or_default());
+        known.record(handover.map(UpgradeHandover::known_interfaces).unwrap_or_default());
         known
     }
 

@@ -24,7 +24,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
-use crate::daemon::supervisor::upgrade::Handover;
+use crate::daemon::supervisor::upgrade::UpgradeHandover;
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, UnusableConfig};
 
 /// Delay before a reload that failed because of a resource shortage is repeated.
@@ -85,7 +85,7 @@ pub(crate) enum ReloadEvent {
 impl Reload {
     /// Creates the reload state machine for a daemon that runs `model`, after an upgrade if there is a
     /// `handover`.
-    pub(crate) fn new(model: &Model, handover: Option<&Handover>) -> Self {
+    pub(crate) fn new(model: &Model, handover: Option<&UpgradeHandover>) -> Self {
         Self {
             stage: Stage::Idle,
             marker: None,
@@ -103,7 +103,7 @@ impl Reload {
     }
 
     /// Adds the reload count and the known interfaces to an upgrade handover.
-    pub(crate) fn save(&self, handover: &mut Handover) {
+    pub(crate) fn save(&self, handover: &mut UpgradeHandover) {
         handover.reloads = self.count;
         handover.interfaces = self.interfaces.names();
     }

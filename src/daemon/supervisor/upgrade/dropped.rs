@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use vrrpd_model::config::Model;
 use vrrpd_proto::engine::InstanceRef;
 
-use super::handover::Handover;
+use super::handover::UpgradeHandover;
 use crate::daemon::supervisor::commands::AdminStore;
 
 /// The old binary must reload, but would thereby end the maintenance of this instance.
@@ -17,7 +17,7 @@ use crate::daemon::supervisor::commands::AdminStore;
 pub(super) struct EndsMaintenance(String);
 
 /// Returns whether the old binary must reload, because `model` lacks some of the running instances.
-pub(super) fn needs_reload(handover: &Handover, model: &Model) -> Result<bool, EndsMaintenance> {
+pub(super) fn needs_reload(handover: &UpgradeHandover, model: &Model) -> Result<bool, EndsMaintenance> {
     let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
     let dropped: Vec<_> = handover.instances.iter().filter(|saved| !keys.contains(&saved.instance)).collect();
     if dropped.is_empty() || handover.previews_edits {

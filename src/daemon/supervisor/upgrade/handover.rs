@@ -34,7 +34,7 @@ pub(super) const VERSION: &str = ProgramName::Vrrpd.with_version();
 
 /// The state that a supervisor passes to the next binary.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Handover {
+pub(crate) struct UpgradeHandover {
     #[serde(rename = "form")]
     format: u32,
     /// The magic number of the state file, which identifies its layout.
@@ -234,7 +234,7 @@ const FULL_CAUSE: &str = "full_cause";
 /// The field of a state change that marks its cause as the public form. See [`Redacted::restore`].
 const REDACTED: &str = "redacted";
 
-impl Handover {
+impl UpgradeHandover {
     /// Stores the history of state changes.
     pub(crate) fn add_changes(&mut self, changes: impl Iterator<Item = InstanceTransition>) {
         for change in changes {

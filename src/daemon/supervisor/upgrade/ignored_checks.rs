@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use vrrpd_model::config::virtual_server::{Checker, MiscCheck};
 use vrrpd_model::config::{Command, Model, Test, VirtualServer, VrrpScript};
 
-use super::Handover;
+use super::UpgradeHandover;
 use crate::daemon::ipc::vrrp::PackedServer;
 use crate::daemon::workers::config_reader::LoadedConfig;
 
@@ -20,7 +20,7 @@ pub(crate) struct IgnoredChecks {
 }
 
 impl IgnoredChecks {
-    pub(crate) fn inherit(handover: &Handover, config: &LoadedConfig) -> Self {
+    pub(crate) fn inherit(handover: &UpgradeHandover, config: &LoadedConfig) -> Self {
         let by_former_rule = || tests(formerly_ignored(config.model.without_instances()));
         let misc_checks = handover.model.virtual_servers.iter().flat_map(misc_checks);
         Self {
@@ -53,7 +53,7 @@ impl IgnoredChecks {
 
     /// Records which checks of the running `model` are ignored. The others are listed as having succeeded, so that a
     /// rollback to 0.1.0 does not move a VIP or traffic to a dead service.
-    pub(crate) fn save(model: &Model, handover: &mut Handover) {
+    pub(crate) fn save(model: &Model, handover: &mut UpgradeHandover) {
         handover.ignored_checks = Some(tests(formerly_ignored(model).filter(|script| script.unproven)));
         let counted = tests(formerly_ignored(model).filter(|script| !script.unproven));
         let proven: FxHashSet<Test> = handover.proven.drain(..).chain(counted).collect();

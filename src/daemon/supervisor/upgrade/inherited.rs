@@ -21,7 +21,7 @@ use vrrpd_proto::vrrp::State;
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::{kernel, os, script};
 
-use super::handover::{Handover, HandoverError, OpenBfd, VERSION};
+use super::handover::{HandoverError, OpenBfd, UpgradeHandover, VERSION};
 use super::preflight::PreparedConfig;
 use super::{cutover, rollback};
 use crate::cli::Options;
@@ -35,7 +35,7 @@ use crate::daemon::supervisor::recovery::UnrecordedScripts;
 
 /// The state and the open file descriptors that the previous binary has passed to this one in an upgrade.
 pub(crate) struct InheritedState {
-    handover: Handover,
+    handover: UpgradeHandover,
     /// The serialized state from the previous binary, kept verbatim so that a rollback returns even unknown fields.
     text: Vec<u8>,
     descriptors: HashMap<RawFd, OwnedFd>,
@@ -57,7 +57,7 @@ impl InheritedState {
     /// rollback. Call this before any file is opened.
     pub(crate) fn receive() -> Result<Option<Self>, HandoverError> {
         let Some(text) = exec::read_handover(io::stdin()) else { return Ok(None) };
-        let handover = Handover::read(&text)?;
+        let handover = UpgradeHandover::read(&text)?;
         let numbers = handover.open.all().chain(handover.fifos.iter().map(|fifo| fifo.open));
         let descriptors =
             numbers.map(|number| Ok((number, os::adopt_descriptor(number)?))).collect::<io::Result<_>>();
@@ -69,7 +69,7 @@ impl InheritedState {
         Ok(Some(Self { handover, text, descriptors, children, start_error: None }))
     }
 
-    pub(crate) fn handover(&self) -> &Handover {
+    pub(crate) fn handover(&self) -> &UpgradeHandover {
         &self.handover
     }
 

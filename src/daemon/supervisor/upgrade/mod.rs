@@ -14,7 +14,7 @@ mod preflight;
 pub(crate) mod rollback;
 mod state;
 
-pub(super) use handover::{CheckerState, Handover, OpenBfd, OpenFifo, OpenFiles, SavedInstance};
+pub(super) use handover::{CheckerState, OpenBfd, OpenFifo, OpenFiles, SavedInstance, UpgradeHandover};
 pub(super) use ignored_checks::IgnoredChecks;
 pub(super) use inherited::InheritedBfd;
 pub(crate) use inherited::InheritedState;

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use vrrpd_model::config::Model;
 
 use super::dropped::{self, EndsMaintenance};
-use super::handover::{Handover, HandoverError, VERSION};
+use super::handover::{HandoverError, UpgradeHandover, VERSION};
 use crate::cli::{self, Action, Options, ProgramName};
 use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
@@ -277,7 +277,7 @@ struct Rehearsal {
 /// Rehearses an upgrade in the new binary, without side effects: parses the inherited state, the command line and the
 /// configuration.
 fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Rehearsal, Refusal> {
-    let handover = Handover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
+    let handover = UpgradeHandover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
     let options = daemon_options(name, args)?.with_default_file(handover.default_file.unwrap_or_default());
     let prepared = read_config(&options, &handover)?;
 
@@ -322,7 +322,7 @@ fn daemon_options(name: ProgramName, args: impl IntoIterator<Item = OsString>) -
 }
 
 /// Reads the configuration by the rules of a reload.
-fn read_config(options: &Options, handover: &Handover) -> Result<PreparedConfig, Refusal> {
+fn read_config(options: &Options, handover: &UpgradeHandover) -> Result<PreparedConfig, Refusal> {
     let request = ReadRequest::for_reload(options, None, handover.reloads + 1, handover.known_interfaces())
         .with_known_errors(handover.error_baseline.clone());
     request.wait_for_writers();
@@ -340,7 +340,7 @@ fn read_config(options: &Options, handover: &Handover) -> Result<PreparedConfig,
 }
 
 /// Whether the new configuration `model` or the running daemon has a `vrrp_takeover` block.
-fn involves_takeovers(handover: &Handover, model: &Model) -> bool {
+fn involves_takeovers(handover: &UpgradeHandover, model: &Model) -> bool {
     if !model.takeovers.is_empty() {
         return true;
     }

@@ -17,7 +17,7 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, dup2_stdout};
 use vrrpd_sys::os::{self, Forked};
 
-use super::handover::Handover;
+use super::handover::UpgradeHandover;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
 use crate::daemon::process::child::has_hung_up;
@@ -38,7 +38,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Starts a rollback process for an upgrade to `version`, and adds its socket to `handover`. Returns the handover file.
 pub(super) fn spawn(
-    handover: &mut Handover,
+    handover: &mut UpgradeHandover,
     descriptors: &mut exec::InheritableFds,
     version: &str,
 ) -> io::Result<File> {
@@ -86,7 +86,7 @@ fn wait(
     supervisor: Pid,
     version: &str,
 ) -> io::Result<Option<String>> {
-    if let Ok(Handover { open, .. }) = Handover::read(handover)
+    if let Ok(UpgradeHandover { open, .. }) = UpgradeHandover::read(handover)
         && let Some(other_end) = open.rollback
     {
         // Only the new binary may hold the other end, or its death would go unnoticed.
@@ -136,7 +136,7 @@ fn wait(
 
 /// Executes the old binary as the new supervisor. Returns only on failure.
 fn take_over(text: &[u8], reason: &str) -> io::Result<()> {
-    let Handover { open, .. } = Handover::read(text).map_err(io::Error::other)?;
+    let UpgradeHandover { open, .. } = UpgradeHandover::read(text).map_err(io::Error::other)?;
     let mut handover: serde_json::Value = serde_json::from_slice(text)?;
     handover["failed"] = format!("{reason}; the daemon's PID is now {}", std::process::id()).into();
     handover["open"]["fallback"] = serde_json::Value::Null;

@@ -12,7 +12,7 @@ use tracing::error;
 use vrrpd_control::Outcome;
 use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
 
-use super::handover::{Handover, VERSION};
+use super::handover::{UpgradeHandover, VERSION};
 use super::inherited::InheritedState;
 use super::preflight::{self, NewBinary, PreflightError, PreparedConfig};
 use super::rollback;
@@ -152,7 +152,7 @@ impl Upgrade {
     }
 
     /// Runs the installed binary as a child process, to check that it could take over the state in `handover`.
-    pub(crate) fn start_preflight(&mut self, handover: &Handover) -> Result<(), UpgradeError> {
+    pub(crate) fn start_preflight(&mut self, handover: &UpgradeHandover) -> Result<(), UpgradeError> {
         let check = preflight::check(serde_json::to_vec(handover)?, self.directory.clone());
         self.stage = Stage::Preflight(tokio::spawn(check));
         Ok(())
@@ -179,7 +179,7 @@ impl Upgrade {
     pub(crate) fn execute(
         &self,
         binary: &NewBinary,
-        mut handover: Handover,
+        mut handover: UpgradeHandover,
         mut descriptors: InheritableFds,
         running: &PreparedConfig,
         is_daemonized: bool,

@@ -235,10 +235,10 @@ impl EventLoop<'_> {
             ToControl::BfdSessions(sessions) => service.update(|cache| cache.set_bfd_sessions(sessions)),
             ToControl::Connection(peer, result) => self.forward_connection(peer, result),
             ToControl::ServersRemoved(last_status) => service.servers_removed(last_status),
-            ToControl::HandoverQuery(id, query) => {
+            ToControl::SwitchoverQuery(id, query) => {
                 let service = service.clone();
                 self.peer_queries.spawn_local(async move {
-                    FromControl::HandoverAnswer(id, control::answer_handover_query(&service, &query).await)
+                    FromControl::SwitchoverAnswer(id, control::answer_handover_query(&service, &query).await)
                 });
             }
             ToControl::ReloadQuery(id, query) => {

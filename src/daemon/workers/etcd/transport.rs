@@ -296,7 +296,7 @@ impl Transport {
             (Err(failure @ Failure::Connection(_)), _) | (Err(failure), None) => Err(failure),
             // etcd may also reject a client certificate by closing the connection, or with an HTTP error.
             (Err(failure), Some(previous)) => {
-                // The operator can only correct the current files.
+                // If the previous certificates fail too, report the error of the current ones, which are on disk.
                 let Ok(reply) = send(previous) else { return Err(failure) };
                 self.tls_mismatch = Some(failure);
                 Ok(reply)

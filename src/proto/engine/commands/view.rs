@@ -12,7 +12,7 @@ use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{
-    AdminState, Adverts, Conflict, Handover, Instance, InstanceId, Slot, State, SwitchoverRole,
+    AdminState, Adverts, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole, fast_handover,
 };
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
@@ -96,13 +96,13 @@ impl<'a> Unit<'a> {
     pub(super) fn offer(self, now: Instant, state: AdminOverride) -> [CommandEffect; 2] {
         let elections = self.instances().map(Instance::election);
         let wait = elections
-            .map(|election| Handover::time_to_successor(election).max(election.handover_time()))
+            .map(|election| fast_handover::time_to_successor(election).max(election.handover_time()))
             .max();
         [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), now + wait.unwrap_or_default())]
     }
 
     pub(super) fn can_offer_vips(self, now: Instant) -> bool {
-        self.instances().all(|member| Handover::is_possible(member.election(), now))
+        self.instances().all(|member| fast_handover::is_possible(member.election(), now))
     }
 
     /// Returns when the current step of a `fast_handover` ends, if one is in progress.

@@ -345,14 +345,14 @@ fn stopped_engine_ignores_events_and_has_no_deadline() {
 fn shutdown_sends_priority_0_first_and_removes_vips_in_reverse_order() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
     let actions = handle(&mut engine, 100, Event::Stop);
-    let is_release = |action: &Action| matches!(action, Action::Vrrp(_, VrrpAction::Send(_)));
-    assert!(actions[..2].iter().all(is_release));
+    assert_eq!(releases_by(&actions[..2]).len(), 2);
     assert_eq!(addresses(&actions), ["-10.0.0.101", "-10.0.0.100"]);
+
     let notified = actions.iter().filter_map(|action| match action {
         Action::Vrrp(id, VrrpAction::Notify(_)) => Some(id.0),
         _ => None,
     });
-    assert!(notified.is_sorted());
+    assert_eq!(notified.collect::<Vec<_>>(), [0, 1]);
 }
 
 /// Returns the interface and source address of each priority 0 advert.

@@ -295,7 +295,8 @@ impl Service {
         self.verify(now);
     }
 
-    /// Checks at once that the service is still running or stopped.
+    /// Schedules a `monitor` call at once, to confirm that a running service still runs, or that a stopped one has not
+    /// been started by someone else.
     pub(super) fn verify(&mut self, now: Instant) {
         match self.condition {
             Condition::Stopped if self.is_managed && self.call.is_none() => {

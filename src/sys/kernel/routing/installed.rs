@@ -9,10 +9,13 @@ use vrrpd_model::config::Route;
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 
 use super::removed_addresses::RemovedAddresses;
-use super::watch::is_watched;
 use crate::kernel::owners::{OwnerId, Owners};
 use crate::kernel::route::{self, RouteKey};
 use crate::kernel::rule::{self, RuleKey};
+
+/// The protocols of the routes whose deletion is noticed: those of `ip route`, of network managers and of keepalived.
+/// The updates of a routing daemon would overflow the socket, and each overflow requires a dump.
+pub(super) const WATCHED_PROTOCOLS: [u8; 3] = [libc::RTPROT_BOOT, libc::RTPROT_STATIC, Route::KEEPALIVED];
 
 /// The fields by which the kernel looks up a route or rule. Several may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -167,7 +170,7 @@ impl Installed {
         let mut affected = Vec::new();
         for entry in self.by_key.values().flatten() {
             if let Routing::Route(placed) = &entry.routing
-                && is_watched(&placed.route)
+                && WATCHED_PROTOCOLS.contains(&placed.route.protocol)
                 && removed.may_affect(placed)
             {
                 affected.push(entry);

@@ -11,7 +11,7 @@ use vrrpd_model::config::{ReceiveBuffer, Route};
 use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
-use super::installed::Installed;
+use super::installed::{Installed, WATCHED_PROTOCOLS};
 use super::lookup;
 use crate::kernel::bpf::{
     DROP, IF_ANY_BIT, IF_EQUAL, LOAD_BYTE, LOAD_HALF_WORD, LOAD_WORD, PASS, operation, pass_any_of, step,
@@ -33,15 +33,6 @@ const PROTOCOL: u32 = HEADER as u32 + 5;
 const MESSAGE_TYPE: u32 = 4;
 const FLAGS: u32 = 6;
 const PORT: u32 = 12;
-
-/// The protocols of the routes that are watched: those of `ip route`, of network managers and of keepalived. The updates
-/// of a routing daemon would overflow the socket, and each overflow requires a dump.
-const PROTOCOLS: [u8; 3] = [libc::RTPROT_BOOT, libc::RTPROT_STATIC, Route::KEEPALIVED];
-
-/// Whether the deletion of this route is noticed.
-pub(super) fn is_watched(route: &Route) -> bool {
-    PROTOCOLS.contains(&route.protocol)
-}
 
 /// A tracked route or rule that another process has removed.
 #[derive(Debug)]
@@ -192,7 +183,7 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
 }
 
 /// Returns a socket filter for the notifications that another process has removed a rule, or has removed or replaced a
-/// route with one of [`PROTOCOLS`].
+/// route with one of [`WATCHED_PROTOCOLS`].
 fn changes_by_others(own_port: u32) -> Vec<SockFilter> {
     // BPF loads in network byte order, and netlink uses the host's.
     let mut filter = vec![
@@ -209,7 +200,7 @@ fn changes_by_others(own_port: u32) -> Vec<SockFilter> {
         DROP,
         step(LOAD_BYTE, PROTOCOL),
     ];
-    filter.extend(pass_any_of(PROTOCOLS.map(u32::from).into(), PROTOCOLS.len()));
+    filter.extend(pass_any_of(WATCHED_PROTOCOLS.map(u32::from).into(), WATCHED_PROTOCOLS.len()));
     filter.push(DROP);
     filter
 }

@@ -15,14 +15,14 @@ fn model_of(file: &Path) -> Option<Model> {
     read(&Request::offline(file)).for_start().ok()
 }
 
-fn handover_of(model: &Model) -> Handover {
+fn handover_of(model: &Model) -> UpgradeHandover {
     let known = |instance: &std::sync::Arc<vrrpd_model::config::VrrpInstance>| SavedInstance {
         instance: instance.key(),
         number: 7,
         memory: ReplayState::default(),
     };
     let fifo = |fifo: &Fifo| OpenFifo { fifo: fifo.clone(), open: 3, made: true };
-    Handover {
+    UpgradeHandover {
         instances: model.instances.iter().map(known).collect(),
         fifos: model.global.fifos.iter().map(fifo).collect(),
         proven: model.scripts.iter().map(|script| script.test.clone()).collect(),
@@ -30,7 +30,7 @@ fn handover_of(model: &Model) -> Handover {
             marks: model.global.balancing.marks.given.clone().into_iter().collect(),
             ..CheckerState::default()
         },
-        ..Handover::new(model, &PidPaths::defaults(&model.global))
+        ..UpgradeHandover::new(model, &PidPaths::defaults(&model.global))
     }
 }
 
@@ -44,7 +44,7 @@ fn what_earlier_versions_hand_over_can_be_read() {
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&recorded, serde_json::to_vec_pretty(&handover_of(&model)).unwrap()).unwrap();
     }
-    let handover = Handover::read(&std::fs::read(recorded).unwrap()).unwrap();
+    let handover = UpgradeHandover::read(&std::fs::read(recorded).unwrap()).unwrap();
     assert_eq!(handover.instances.len(), 3);
     assert_eq!(handover.model.instances.len(), 3);
     assert_eq!(handover.model.virtual_servers.len(), 2);
@@ -66,7 +66,7 @@ fn what_earlier_versions_hand_over_can_be_read() {
 fn the_written_json_does_not_change() {
     let text = std::fs::read(fixtures().join("handover-written.json")).unwrap();
     let handover: Value = serde_json::from_slice(&text).unwrap();
-    assert_written_as(&Handover::read(&text).unwrap(), &handover);
+    assert_written_as(&UpgradeHandover::read(&text).unwrap(), &handover);
 
     let expected =
         serde_json::json!({"here": 1, "models": [handover["model"]], "settings": handover["settings"]});
@@ -95,7 +95,7 @@ fn every_configuration_can_be_handed_over() {
         let handover = handover_of(&model);
         let text =
             serde_json::to_vec(&handover).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-        let read = Handover::read(&text).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        let read = UpgradeHandover::read(&text).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         assert_eq!(read.model, handover.model, "{}", file.display());
         tried += 1;
     }
@@ -105,9 +105,9 @@ fn every_configuration_can_be_handed_over() {
 #[test]
 fn an_unknown_format_and_malformed_text_are_rejected() {
     let later = br#"{"form":2,"version":"vrrpd v9.0.0","anything":[]}"#;
-    let refusal = Handover::read(later).unwrap_err().to_string();
+    let refusal = UpgradeHandover::read(later).unwrap_err().to_string();
     assert!(refusal.starts_with("vrrpd v9.0.0 uses upgrade format 2, but vrrpd v"), "{refusal}");
     for damaged in ["", "{", "[]", r#"{"form":1,"version":"x"}"#] {
-        assert!(Handover::read(damaged.as_bytes()).is_err(), "{damaged}");
+        assert!(UpgradeHandover::read(damaged.as_bytes()).is_err(), "{damaged}");
     }
 }

@@ -340,7 +340,8 @@ fn in_an_overlap_only_an_announcement_of_the_virtual_mac_is_answered_by_a_probe(
     let mut pair = Pair::settled();
     let now = pair.now;
     let master = pair.nodes[0].as_mut().unwrap();
-    master.run_election(now, &mut Vec::new(), |election, out| Handover::join_overlap(election, now, out));
+    master
+        .run_election(now, &mut Vec::new(), |election, out| fast_handover::join_overlap(election, now, out));
     for evidence in [Evidence::Announcement, Evidence::Probe, Evidence::Release, Evidence::VirtualMacReply] {
         assert_eq!(pair.arp(0, evidence), [], "{evidence:?}");
     }

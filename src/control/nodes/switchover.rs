@@ -25,7 +25,7 @@ const ADVERT_MARGIN: Duration = Duration::from_secs(1);
 
 /// What a command needs to know about the other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HandoverQuery {
+pub enum SwitchoverQuery {
     /// Whether another node can take over.
     Before {
         /// The instances and sync groups. An empty list means all.
@@ -51,9 +51,9 @@ pub enum HandoverQuery {
     },
 }
 
-/// The answer to a [`HandoverQuery`].
+/// The answer to a [`SwitchoverQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HandoverAnswer {
+pub enum SwitchoverAnswer {
     /// The command must not run. The text is the message for the operator.
     Refused(String),
     /// `--to` matches no node, or several. The text is the message for the operator.
@@ -62,7 +62,7 @@ pub enum HandoverAnswer {
     Verified,
     /// The reports neither rule out the handover nor show that it will go well.
     Unverified,
-    /// The answer to [`HandoverQuery::After`].
+    /// The answer to [`SwitchoverQuery::After`].
     Progress {
         /// The progress of each takeover, in the order of the query.
         takeovers: Vec<Progress>,
@@ -83,7 +83,7 @@ impl PeerNames {
     }
 }
 
-impl HandoverQuery {
+impl SwitchoverQuery {
     /// Returns how long [`Self::Rejoin`] may wait for an acceptable advert. The node may just have started or reloaded.
     pub fn advert_timeout(model: &Model) -> Duration {
         let intervals = model.instances.iter().map(|instance| instance.advert_interval.duration());
@@ -91,15 +91,15 @@ impl HandoverQuery {
     }
 
     /// Answers the query from the latest reports.
-    pub fn answer(&self, views: &[NodeView]) -> HandoverAnswer {
+    pub fn answer(&self, views: &[NodeView]) -> SwitchoverAnswer {
         let cluster = Cluster::new(views);
-        let Some(local) = cluster.local() else { return HandoverAnswer::Unverified };
+        let Some(local) = cluster.local() else { return SwitchoverAnswer::Unverified };
         let topology = Topology::new(&cluster);
-        let review = HandoverReview { topology: &topology, local, units: topology.units(local) };
+        let review = SwitchoverReview { topology: &topology, local, units: topology.units(local) };
 
         match self {
             Self::Before { names, to, release } => review.before(names, to.as_deref(), *release),
-            Self::After { moved, to, peers } => HandoverAnswer::Progress {
+            Self::After { moved, to, peers } => SwitchoverAnswer::Progress {
                 takeovers: review.after(moved, to.as_deref()),
                 peers: name_peers(&cluster, peers),
                 without_drain: review.vips_without_drain(moved),
@@ -110,14 +110,14 @@ impl HandoverQuery {
 }
 
 /// The cluster as seen by the node that runs the command.
-struct HandoverReview<'a> {
+struct SwitchoverReview<'a> {
     topology: &'a Topology<'a>,
     local: usize,
     units: Vec<Unit<'a>>,
 }
 
-impl HandoverReview<'_> {
-    fn before(&self, names: &[String], to: Option<&str>, release: bool) -> HandoverAnswer {
+impl SwitchoverReview<'_> {
+    fn before(&self, names: &[String], to: Option<&str>, release: bool) -> SwitchoverAnswer {
         let target = self.target(to);
         if let Some(name) = to
             && target.is_none()
@@ -134,7 +134,7 @@ impl HandoverReview<'_> {
         })
     }
 
-    fn rejoin(&self, names: &[String]) -> HandoverAnswer {
+    fn rejoin(&self, names: &[String]) -> SwitchoverAnswer {
         conclude(&select(&self.units, names), false, |unit| {
             Rejoin::new(self.topology, unit, self.local).forecast()
         })
@@ -192,7 +192,7 @@ fn conclude(
     units: &[&Unit<'_>],
     mut is_verified: bool,
     forecast: impl Fn(&Unit<'_>) -> Forecast,
-) -> HandoverAnswer {
+) -> SwitchoverAnswer {
     let mut lines = Vec::new();
     let mut first_remedy = None;
     for unit in units {
@@ -207,7 +207,7 @@ fn conclude(
     }
 
     let Some(remedy) = first_remedy else {
-        return if is_verified { HandoverAnswer::Verified } else { HandoverAnswer::Unverified };
+        return if is_verified { SwitchoverAnswer::Verified } else { SwitchoverAnswer::Unverified };
     };
     let omitted = lines.len().saturating_sub(MAX_REFUSALS_SHOWN);
     if omitted > 0 {
@@ -215,12 +215,12 @@ fn conclude(
         lines.push(format!("and {omitted} more"));
     }
     lines.push(format!("Nothing was changed. {remedy}."));
-    HandoverAnswer::Refused(lines.join("\n"))
+    SwitchoverAnswer::Refused(lines.join("\n"))
 }
 
-fn unknown_node(cluster: &Cluster<'_>, name: &str) -> HandoverAnswer {
+fn unknown_node(cluster: &Cluster<'_>, name: &str) -> SwitchoverAnswer {
     let labels: Vec<&str> = cluster.nodes().map(|node| cluster.label(node)).collect();
-    HandoverAnswer::UnknownNode(format!(
+    SwitchoverAnswer::UnknownNode(format!(
         "\"{}\" is not the name or address of exactly one node; the nodes are {}",
         escape(name),
         labels.join(", ")
