@@ -128,7 +128,7 @@ fn every_test_that_the_documentation_names_exists() {
         is_snake_case && name.matches('_').count() >= 4
     };
     let mut missing = Vec::new();
-    for page in ["requirements", "architecture", "decisions"] {
+    for page in ["requirements", "architecture", "stored-formats", "decisions"] {
         let text = read(&format!("docs/dev/{page}.md"));
         let names = quoted(&text).filter(is_test).filter(|name| !code.contains(name));
         missing.extend(names.map(|name| format!("docs/dev/{page}.md: {name}")));
