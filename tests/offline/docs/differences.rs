@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::repository;
 
-const PAGES: [&str; 2] =
-    [include_str!("../../../docs/differences.md"), include_str!("../../../docs/dev/differences.md")];
+const PAGES: [&str; 3] = [
+    include_str!("../../../docs/differences.md"),
+    include_str!("../../../docs/reference/differences.md"),
+    include_str!("../../../docs/dev/differences.md"),
+];
 const TESTS: &str = include_str!("differences.toml");
 
 /// Returns the titles of the pages' entries. An entry is a paragraph that starts with `**Title.**`.

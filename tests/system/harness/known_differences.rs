@@ -8,7 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::harness::node::Program;
 
-/// Each test with the reason why keepalived fails it. docs/differences.md describes what vrrpd does instead.
+/// Each test with the reason why keepalived fails it. The `differences.md` pages in `docs/` describe what vrrpd
+/// does instead.
 const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     (
         "replacing_a_process_keeps_the_session_states_and_moves_no_vip",

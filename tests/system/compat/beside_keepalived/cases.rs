@@ -142,7 +142,8 @@ const EVENTS: &[(&str, Then)] = &[
     ("priority 100\nstrict_mode", Then::Advert(50)),
     ("track_interface {\neth1\n}", Then::Ip("link set eth1 down")),
     ("priority 100\ntrack_interface {\neth1 weight -20\n}", Then::Ip("link set eth1 down")),
-    // Without the delayed announcements, which only keepalived sends for a deleted address (docs/differences.md).
+    // Without the delayed announcements, which only keepalived sends for a deleted address
+    // (docs/reference/differences.md).
     (
         "garp_master_delay 0\nvirtual_ipaddress {\n10.0.0.100/24 no_track\n}",
         Then::Ip("address del 10.0.0.100/24 dev eth0"),

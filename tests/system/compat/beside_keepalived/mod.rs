@@ -37,7 +37,7 @@ const HARMFUL_STALL: Duration = Duration::from_millis(25);
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Substrings of output lines that may differ between vrrpd and keepalived, with the reason. Most are
-/// described in docs/differences.md.
+/// described in docs/differences.md or docs/reference/differences.md.
 const KNOWN: &[(&str, &str)] = &[
     ("/arp_announce", "keepalived lets the parent of a VMAC send ARP requests from the VIP"),
     ("left: net/ipv4/conf/eth0/arp_", "keepalived does not restore the settings of a parent"),

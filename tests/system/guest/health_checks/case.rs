@@ -37,7 +37,8 @@ enum Keepalived {
     /// keepalived may mark the server as down where vrrpd does not, depending on version or timing. The test case is
     /// therefore not run with keepalived.
     Stricter,
-    /// keepalived intentionally differs from vrrpd. The fields are its result and the title in `docs/differences.md`.
+    /// keepalived intentionally differs from vrrpd. The fields are its result and the title in
+    /// `docs/reference/differences.md`.
     Exception(Outcome, &'static str),
 }
 
@@ -115,8 +116,8 @@ impl Case {
         Self { keepalived: Keepalived::Stricter, ..self }
     }
 
-    /// Declares that keepalived intentionally has a different `outcome`, explained in `docs/differences.md` under
-    /// `title`.
+    /// Declares that keepalived intentionally has a different `outcome`, explained in
+    /// `docs/reference/differences.md` under `title`.
     pub(crate) fn unlike_keepalived(self, outcome: Outcome, title: &'static str) -> Self {
         Self { keepalived: Keepalived::Exception(outcome, title), ..self }
     }

@@ -2,7 +2,7 @@
 //!
 //! Each test puts its cases into one configuration and runs each daemon on it under user-mode Linux, where
 //! `guest.py` simulates the servers. Both daemons must reach the expected result, unless the case declares a
-//! difference. A server that keepalived keeps and vrrpd removes needs an entry in `docs/differences.md`.
+//! difference. A server that keepalived keeps and vrrpd removes needs an entry in `docs/reference/differences.md`.
 //!
 //! `KEEPALIVED` selects the keepalived binary; the default is the keepalived on `PATH`.
 
@@ -43,11 +43,11 @@ fn compare(cases: Vec<Case>) {
     let theirs: Vec<_> = supported.filter_map(|case| Some((case, case.expected_of_keepalived()?))).collect();
     let mut errors = run(env!("CARGO_BIN_EXE_vrrpd"), &ours);
     errors.extend(run(keepalived.to_str().unwrap(), &theirs));
-    let pages = ["docs/differences.md", "docs/dev/differences.md"];
+    let pages = ["docs/reference/differences.md", "docs/dev/differences.md"];
     let differences = pages.map(|page| fs::read_to_string(format!("{ROOT}/{page}")).unwrap()).concat();
     let undocumented =
         cases.iter().filter_map(Case::exception).filter(|title| !differences.contains(&format!("**{title}")));
-    errors.extend(undocumented.map(|title| format!("docs/differences.md has no entry \"{title}\"")));
+    errors.extend(undocumented.map(|title| format!("{} has no entry \"{title}\"", pages[0])));
     assert!(errors.is_empty(), "\n{}", errors.join("\n"));
 }
 
