@@ -67,7 +67,7 @@ screenshot:
 fuzz TARGET *SECONDS:
     tests/fuzz/run.sh "$@"
 
-# Run the benchmarks that docs/performance.md names, or a quick subset
+# Run the benchmarks that docs/dev/benchmarks.md names, or a quick subset
 [group('as root')]
 bench *NAME='quick':
     cargo bench --locked --bench performance -- "$@"
