@@ -5,11 +5,12 @@ use std::path::Path;
 
 use crate::Page;
 
-/// The guides that also contain the reference for their topic, and that topic.
-const GUIDES: [(&str, &str); 3] = [
+/// The pages outside `docs/reference/` that operators also look up on a node, each with its topic.
+const GUIDES: [(&str, &str); 4] = [
     ("docs/guides/ci.md", "checking"),
     ("docs/guides/failover.md", "failover"),
     ("docs/guides/load-balancing.md", "load-balancing"),
+    ("docs/troubleshooting.md", "troubleshooting"),
 ];
 
 /// A section of a page that is also a manual page of its own. Messages and users refer to it by that name.
