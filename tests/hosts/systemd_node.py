@@ -90,6 +90,8 @@ class Machine:
     def boot(self):
         self.node.run(f"ip link set eth0 up; ip address add {self.node.ipv4} dev eth0")
         self.node.run(f"ip address add {self.node.ipv6} dev eth0 nodad")
+        # A real boot takes longer than the duplicate address detection of the link-local address.
+        self.node.wait_for("ip -6 address show dev eth0 scope link -tentative | grep inet6")
         self.power.enter_context(running_systemd(self.node))
 
     def power_off(self):
