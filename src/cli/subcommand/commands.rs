@@ -18,8 +18,8 @@ pub(in crate::cli) enum CommandArgs {
     /// instance has drain_connections.
     ///
     /// This node then does not preempt the new master. That hold ends when the new master stops advertising, resigns or
-    /// lowers its priority. It also ends with --back or `maintenance off`, after the time given with --for, or when this host
-    /// reboots.
+    /// lowers its priority. You can end it with --back or `maintenance off`. It also ends when the time given with --for has
+    /// passed, and when this host reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop here or to start there.
