@@ -195,21 +195,15 @@ tests:
     input_series:
       - series: up{job="vrrpd", instance="in"}
         values: 1x5 0x80
-      - series: vrrpd_up{job="vrrpd", instance="in"}
-        values: 1x5 stale
-      - series: vrrpd_problem{job="vrrpd", instance="in", code="maintenance", severity="warning", object="web"}
-        values: _x5 1 stale
+      - series: vrrpd_instance_maintenance{job="vrrpd", instance="in", name="web"}
+        values: 0x4 1 stale
       - series: up{job="vrrpd", instance="after"}
         values: 1x5 0x80
-      - series: vrrpd_up{job="vrrpd", instance="after"}
-        values: 1x5 stale
-      - series: vrrpd_problem{job="vrrpd", instance="after", code="maintenance", severity="warning", object="web"}
-        values: 1x4 stale
+      - series: vrrpd_instance_maintenance{job="vrrpd", instance="after", name="web"}
+        values: 1x4 0 stale
       - series: up{job="vrrpd", instance="master"}
         values: 1x5 0x80
-      - series: vrrpd_up{job="vrrpd", instance="master"}
-        values: 1x5 stale
-      - series: vrrpd_problem{job="vrrpd", instance="master", code="maintenance", severity="warning", object="web"}
+      - series: vrrpd_instance_maintenance{job="vrrpd", instance="master", name="web"}
         values: 1x5 stale
       - series: vrrpd_instance_state{job="vrrpd", instance="master", name="db", state="master"}
         values: 1x5 stale

@@ -153,15 +153,12 @@ groups:
       # A node gets an hour for its reboot if, at its last scrape, it was in maintenance and MASTER of no instance.
       - alert: VrrpDaemonAway
         expr: |
-          (up{job="vrrpd"} == 0 or vrrpd_up == 0)
-          unless on (job, instance) (
-            max by (job, instance) (
-              max_over_time((
-                timestamp(vrrpd_problem{code="maintenance"})
-                unless on (job, instance) vrrpd_instance_state{state="master"} == 1
-              )[1h:5s])
+          vrrpd_up == 0 or (
+            up{job="vrrpd"} == 0
+            unless on (job, instance) (
+              last_over_time(vrrpd_instance_maintenance[1h]) == 1
+              unless on (job, instance) last_over_time(vrrpd_instance_state{state="master"}[1h]) == 1
             )
-            >= max by (job, instance) (max_over_time(timestamp(vrrpd_up)[1h:5s]))
           )
         for: 1m
         labels:
