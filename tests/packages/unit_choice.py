@@ -121,7 +121,8 @@ def upgrade_with_both_units_enabled(guest):
 
 def upgrade_of_a_unit_that_is_not_enabled(guest):
     install(guest, RELEASED)
-    guest.run("systemctl start vrrpd")
+    # systemctl refuses to start vrrpd.service while only keepalived.service is enabled.
+    guest.run("systemctl enable vrrpd && systemctl start vrrpd && systemctl disable vrrpd")
     install(guest, VRRPD, VRRPD_KEEPALIVED)
     expect("vrrpd.service keeps running", guest.succeeds("systemctl is-active vrrpd"), True)
     expect("vrrpd.service can be stopped", guest.succeeds("systemctl stop vrrpd"), True)
