@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 usage="usage, as root:
   tests/run.sh               the tests of cargo test, and real daemons in at least one scenario for each feature
   tests/run.sh ci            also most other system tests, and upgrades from the last release; .ci/run calls this
-  tests/run.sh all           also the older releases, the vendored OpenSSL, long simulations and full matrices
+  tests/run.sh all           also older kernels, the vendored OpenSSL, long simulations and full matrices
   tests/run.sh release       also systemd, a database, hosts, packages, containers, SELinux and platforms
   tests/run.sh only NAME...  the system tests whose names contain NAME; also takes options of cargo nextest run
 KEEPALIVED=PATH selects the keepalived to test against. release needs version 2.4.3, and SELINUX_POLICY.
@@ -54,7 +54,7 @@ if [[ $peer_version != v[0-9]* ]] || ! is_at_least v2.2 "$peer_version"; then
 fi
 if [ "${1:-}" = release ]; then
     [ "$peer_version" = v2.4.3 ] || fail "a release is tested against keepalived 2.4.3, not $peer_version; set KEEPALIVED"
-    tests/setup/released.sh --available all || fail "this clone lacks the released commits; run: git fetch --unshallow"
+    tests/setup/released.sh --available || fail "this clone lacks the last release; run: git fetch --unshallow"
 fi
 nextest=$(tests/setup/nextest.sh)
 notes=("The peer was keepalived $peer_version.")
@@ -90,10 +90,8 @@ leave_out_impossible() {
     is_at_least v2.4 "$peer_version" ||
         leave_out "$1" 'test(/^daemon::vrrp::failover::.*hmac.*::subject_is_master::/)' \
             "KEEPALIVED is older than 2.4, so vrrpd has both roles and subject_is_backup is the same test"
-    tests/setup/released.sh --available last ||
+    tests/setup/released.sh --available ||
         leave_out "$1" 'test(::last_release::)' "this clone lacks the last release"
-    tests/setup/released.sh --available all ||
-        leave_out "$1" 'test(::older_releases::)' "this clone lacks the older releases"
 }
 
 # Adds each heading with its tests to the summary.

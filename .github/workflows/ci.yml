@@ -125,7 +125,7 @@ jobs:
         run: >-
           docker run --rm --privileged --init --tmpfs /dev/shm:exec --env CARGO_INCREMENTAL
           --volume "$PWD:/vrrpd" --workdir /vrrpd rust:1.95-bookworm
-          bash -c "git config --global safe.directory /vrrpd && tests/setup/released.sh --available all &&
+          bash -c "git config --global safe.directory /vrrpd && tests/setup/released.sh --available &&
           tests/run.sh $TIER"
       - name: Keep the summary and the time of each test
         if: ${{ !cancelled() }}

@@ -6,8 +6,6 @@ cd "$(dirname "$0")" || exit
 
 status=0
 ./install-packages.sh build-essential git libssl-dev pkg-config || status=1
-# This comes first, so that all releases share the build of their dependencies.
-if ./released.sh --available all; then ./released.sh all || status=1; fi
 ./ci.sh || status=1
 ./kernel.sh > /dev/null || status=1
 for suite in bullseye bookworm; do ./generic-kernel.sh "$suite" || status=1; done

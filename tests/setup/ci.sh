@@ -12,5 +12,5 @@ status=0
     pkg-config ansible-core || status=1
 ./servers.sh > /dev/null || status=1
 ./etcd.sh trixie || status=1
-if ./released.sh --available last; then ./released.sh last || status=1; fi
+if ./released.sh --available; then ./released.sh || status=1; fi
 exit $status

@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 /// The commit of the last release, which `tests/setup/released.sh` also names.
-pub(crate) const LAST_RELEASE: &str = "3a04aa97";
+const LAST_RELEASE: &str = "0757ba81";
 
 /// Returns the path of `name` in the download directory. Panics if it does not exist.
 pub(crate) fn path(name: &str) -> PathBuf {
@@ -14,8 +14,8 @@ pub(crate) fn path(name: &str) -> PathBuf {
     path
 }
 
-/// Returns the vrrpd of a released commit. The calling test must be in a module named `last_release` or
-/// `older_releases`, by which `tests/run.sh` selects it.
-pub(crate) fn released(commit: &str) -> PathBuf {
-    path(&format!("vrrpd-{commit}/vrrpd"))
+/// Returns the vrrpd of the last release. The calling test must be in a module named `last_release`, by which
+/// `tests/run.sh` selects it.
+pub(crate) fn last_release() -> PathBuf {
+    path(&format!("vrrpd-{LAST_RELEASE}/vrrpd"))
 }

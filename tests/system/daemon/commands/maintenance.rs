@@ -215,8 +215,8 @@ fn the_state_directory_can_be_entered_despite_the_daemons_umask() {
     });
 }
 
-fn keep_maintenance_across_versions(commit: &str) {
-    let (released, current) = (downloads::released(commit), env!("CARGO_BIN_EXE_vrrpd").as_ref());
+fn keep_maintenance_across_versions() {
+    let (released, current) = (downloads::last_release(), env!("CARGO_BIN_EXE_vrrpd").as_ref());
     let lab = Lab::new(1);
     let node = lab.host(1).start_copy_of(&released, &configuration("web", 200), &[]);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
@@ -235,7 +235,7 @@ fn keep_maintenance_across_versions(commit: &str) {
     node.install_binary(current);
     edit("one", "id 51\nuse_vmac");
     restart();
-    assert_kept("a start with a file that has only the key");
+    assert_kept("a start with the file of the last release");
     edit("two", "id 52");
     run_ok(&node, &["reload"]);
     assert_kept("a reload");
@@ -255,33 +255,6 @@ mod last_release {
 
     #[test]
     fn maintenance_from_a_released_version_follows_a_recreated_instance() {
-        keep_maintenance_across_versions(downloads::LAST_RELEASE);
-    }
-}
-
-mod older_releases {
-    use super::*;
-
-    #[test]
-    fn maintenance_from_a_released_version_follows_a_recreated_instance() {
-        keep_maintenance_across_versions("84e3157");
-    }
-
-    #[test]
-    fn an_upgrade_is_refused_if_the_released_version_would_end_a_maintenance() {
-        let lab = Lab::new(1);
-        let other = "vrrp_instance other {\ninterface eth0\nvirtual_router_id 9\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n";
-        let node = lab.host(1).start_copy_of(
-            &downloads::released("84e3157"),
-            &(configuration("web", 200) + other),
-            &[],
-        );
-        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
-        run_ok(&node, &["maintenance", "on", "web", "--force", "--release"]);
-        node.install_binary(env!("CARGO_BIN_EXE_vrrpd").as_ref());
-        node.write_configuration(&configuration("web", 200).replace("id 51", "id 52"));
-        let (status, output) = run_command(&node, &["upgrade"]);
-        assert!(status == Some(1) && output.contains("would end the maintenance of web"), "{output}");
-        assert!(run_ok(&node, &["status"]).contains("in maintenance"));
+        keep_maintenance_across_versions();
     }
 }

@@ -8,7 +8,7 @@ use super::site::{CURRENT, LIMIT, Site};
 use crate::harness::downloads;
 use crate::harness::lab::Lab;
 
-/// The released versions ignore this keyword, and always wait that long.
+/// Keeps the scripts of a later state queued while a test blocks those of an earlier one.
 const LONG_WAIT: &str = "notify_wait 10";
 
 /// Returns when the node is in FAULT, and the scripts for that are queued behind those for MASTER.
@@ -72,39 +72,6 @@ mod last_release {
 
     #[test]
     fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
-        upgrade_and_crash(&downloads::released(downloads::LAST_RELEASE));
-    }
-}
-
-mod older_releases {
-    use super::*;
-
-    #[test]
-    fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
-        upgrade_and_crash(&downloads::released("84e3157"));
-    }
-
-    #[test]
-    fn the_last_script_matches_the_state_after_an_upgrade_to_the_default_wait() {
-        let site = with_queued_scripts(&downloads::released("192e8d42"), "");
-        site.node().install_binary(CURRENT.as_ref());
-        site.run("upgrade");
-        site.wait_for("BACKUP FAULT");
-        site.unblock();
-        site.wait_for("BACKUP FAULT MASTER FAULT");
-    }
-
-    #[test]
-    fn a_rollback_to_the_released_version_waits_for_queued_scripts() {
-        let site = with_queued_scripts(CURRENT.as_ref(), LONG_WAIT);
-        site.node().install_binary(&downloads::released("84e3157"));
-        let pid_file = site.node().directory().join("vrrp.pid");
-        let mut rollback = Command::new(CURRENT).arg("-r").arg(pid_file).arg("upgrade").spawn().unwrap();
-        site.node().wait_for_log("Upgrade requested");
-        site.lab().assert_holds(Duration::from_secs(2), "the rollback waits", || {
-            site.node().count_log("Upgrading to") == 0
-        });
-        finish(&site, ["BACKUP MASTER FAULT"; 2]);
-        assert!(rollback.wait().unwrap().success());
+        upgrade_and_crash(&downloads::last_release());
     }
 }

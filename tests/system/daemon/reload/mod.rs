@@ -3,7 +3,6 @@
 mod changes;
 mod edited_pair;
 mod errors;
-mod ignored_checks;
 mod many_reloads;
 mod options;
 mod preview;

@@ -1,4 +1,4 @@
-//! Compatibility with the released versions: an upgrade with a rollback, a restart after a crash, and a shared lease.
+//! Compatibility with the last release: an upgrade with a rollback, a restart after a crash, and a shared lease.
 //!
 //! The upgraded daemon has virtual servers, a BFD session, a lease, an instance in maintenance and a drained real
 //! server, so every stored format is written by one version and read by the other. The upgrade tests need IPVS and run
@@ -42,66 +42,27 @@ mod last_release {
 
     #[test]
     fn an_upgrade_and_a_rollback_preserve_all_state() {
-        guest::in_uml(|| upgrade_and_roll_back(downloads::LAST_RELEASE));
+        guest::in_uml(upgrade_and_roll_back);
     }
 
     #[test]
     fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
-        resume_after_crash(downloads::LAST_RELEASE);
+        resume_after_crash();
     }
 
     #[test]
     fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
-        refuse_to_remove_lease(downloads::LAST_RELEASE);
+        refuse_to_remove_lease();
     }
 
     #[test]
     fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
-        share_lease(downloads::LAST_RELEASE);
-    }
-}
-
-mod older_releases {
-    use super::*;
-
-    #[test]
-    fn an_upgrade_from_788821e_and_a_rollback_preserve_all_state() {
-        guest::in_uml(|| upgrade_and_roll_back("788821e"));
-    }
-
-    #[test]
-    fn an_upgrade_from_84e3157_and_a_rollback_preserve_all_state() {
-        guest::in_uml(|| upgrade_and_roll_back("84e3157"));
-    }
-
-    #[test]
-    fn an_upgrade_from_192e8d42_and_a_rollback_preserve_all_state() {
-        guest::in_uml(|| upgrade_and_roll_back("192e8d42"));
-    }
-
-    #[test]
-    fn an_upgrade_from_a64f3adf_and_a_rollback_preserve_all_state() {
-        guest::in_uml(|| upgrade_and_roll_back("a64f3adf"));
-    }
-
-    #[test]
-    fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
-        resume_after_crash("84e3157");
-    }
-
-    #[test]
-    fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
-        refuse_to_remove_lease("84e3157");
-    }
-
-    #[test]
-    fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
-        share_lease("788821e");
+        share_lease();
     }
 }
 
 /// Only the inventory names the VIP that has left the configuration, and only the state file lets the master resume.
-fn resume_after_crash(commit: &str) {
+fn resume_after_crash() {
     const KEPT: &str = "10.0.0.100/24";
     const OBSOLETE: &str = "10.0.0.101/24";
     let instance = |vrid: u8, vip: &str| {
@@ -110,7 +71,7 @@ fn resume_after_crash(commit: &str) {
              virtual_ipaddress {{\n{vip}\n}}\n}}\n"
         )
     };
-    let (released, current) = (downloads::released(commit), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
+    let (released, current) = (downloads::last_release(), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
     for (crashed, next) in [(released.as_path(), current), (current, &released)] {
         let lab = Lab::new(1);
         let node = lab.host(1).start_copy_of(crashed, &(instance(51, KEPT) + &instance(52, OBSOLETE)), &[]);
@@ -128,8 +89,8 @@ fn resume_after_crash(commit: &str) {
     }
 }
 
-fn upgrade_and_roll_back(commit: &str) {
-    let released = downloads::released(commit);
+fn upgrade_and_roll_back() {
+    let released = downloads::last_release();
     let site = Site::start(&released);
     let current = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
     let notifications = site.notifications();
@@ -161,8 +122,8 @@ fn upgrade_and_roll_back(commit: &str) {
     assert_eq!(site.etcd.lease(), None);
 }
 
-fn refuse_to_remove_lease(commit: &str) {
-    let (lab, released) = (Lab::new(1), downloads::released(commit));
+fn refuse_to_remove_lease() {
+    let (lab, released) = (Lab::new(1), downloads::last_release());
     let text = cluster::configuration(150, "release");
     let node = lab.host(1).start_copy_of(&released, &text, &[]);
     node.wait_for_log("Startup complete");
@@ -176,8 +137,8 @@ fn refuse_to_remove_lease(commit: &str) {
     }
 }
 
-fn share_lease(commit: &str) {
-    let binaries = [downloads::released(commit), env!("CARGO_BIN_EXE_vrrpd").into()];
+fn share_lease() {
+    let binaries = [downloads::last_release(), env!("CARGO_BIN_EXE_vrrpd").into()];
     let lab = Lab::new(3);
     let etcd = Etcd::start(&lab, &etcd_server::installed(), &[]);
     let start = |index: usize, priority| {
@@ -189,11 +150,7 @@ fn share_lease(commit: &str) {
     lab.wait(TIMEOUT, "the released version holds the VIP", || released.has_address(ADDRESS));
     let current = start(1, 100);
 
-    let waits_for_lease = |node| {
-        // The two versions word this differently.
-        let why = run_command(node, &["why", "web"]).1;
-        why.contains("has it") || why.contains("holds the lease")
-    };
+    let waits_for_lease = |node| run_command(node, &["why", "web"]).1.contains("holds the lease");
     for (master, backup) in [(&released, &current), (&current, &released)] {
         // Without adverts, only the lease keeps the backup from taking the VIP.
         let lease = etcd.lease();

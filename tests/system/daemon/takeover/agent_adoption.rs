@@ -285,8 +285,8 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.count_log("Startup complete") == 2);
 }
 
-fn upgrade_and_crash_during_start(commit: &str) {
-    let pair = Pair::starting(&downloads::released(commit), 90);
+fn upgrade_and_crash_during_start() {
+    let pair = Pair::starting(&downloads::last_release(), 90);
     let (new, installed) = (pair.first.directory().join("new"), pair.first.directory().join("vrrpd"));
     assert!(std::process::Command::new("cp").arg(CURRENT).arg(&new).status().unwrap().success());
     fs::rename(new, installed).unwrap();
@@ -311,15 +311,6 @@ mod last_release {
 
     #[test]
     fn a_start_survives_upgrades_and_crashes() {
-        upgrade_and_crash_during_start(downloads::LAST_RELEASE);
-    }
-}
-
-mod older_releases {
-    use super::*;
-
-    #[test]
-    fn a_start_survives_upgrades_and_crashes() {
-        upgrade_and_crash_during_start("788821e");
+        upgrade_and_crash_during_start();
     }
 }

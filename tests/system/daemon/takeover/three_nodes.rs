@@ -71,10 +71,7 @@ impl Site {
 
         let mut nodes: Vec<Node> = Vec::new();
         for index in 0..3 {
-            let mut text = configuration(directory.path(), index, priorities[index], lines);
-            if binaries[index] != Path::new(VRRPD) {
-                text = text.replace("fence_pdu", "fence_pdu_with_metadata");
-            }
+            let text = configuration(directory.path(), index, priorities[index], lines);
             let node = lab.host(HOSTS[index]).start_copy_of(binaries[index], &text, &["-i", &name(index)]);
             if index == 0 {
                 lab.wait(LIMIT, "node 0 holds the VIP", || node.has_address(ADDRESS));
@@ -206,10 +203,6 @@ fn install_agents(directory: &Path) {
     let pdu = executable(directory, "pdu", PDU);
     let script = script.replace("/usr/local/bin/pdu", pdu.to_str().unwrap());
     executable(directory, "fence_pdu", &script);
-    // Version 1.0.0 needs metadata.
-    let metadata =
-        r#"metadata) echo '<parameter name="outlet"/><action name="reboot"/><action name="status"/>' ;;"#;
-    executable(directory, "fence_pdu_with_metadata", &script.replace("*) exit 1 ;;", metadata));
     executable(directory, "service", SERVICE);
 }
 
@@ -249,7 +242,7 @@ mod last_release {
 
     #[test]
     fn nodes_of_both_versions_share_a_lease() {
-        let released = downloads::released(downloads::LAST_RELEASE);
+        let released = downloads::last_release();
         let site = Site::start([200, 150, 100], [Path::new(VRRPD), &released, Path::new(VRRPD)], "nopreempt");
         for (master, successor) in [(0, 1), (1, 0)] {
             assert_eq!(site.successor_after(master, || site.node(master).signal(Signal::SIGTERM)), successor);

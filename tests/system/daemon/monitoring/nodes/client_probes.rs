@@ -276,7 +276,7 @@ mod last_release {
     fn a_master_on_the_last_release_is_probed_and_accepts_the_report() {
         let site = Site::new(2);
         let server = Server::start(&site, 1);
-        let binary = downloads::released(downloads::LAST_RELEASE);
+        let binary = downloads::last_release();
         let master = site.lab.host(1).start_copy_of(&binary, &site.configuration(1, "", ""), &[]);
         let backup = site.start(2, &site.configuration(2, "", PROBE));
         wait_for_status(&site, &backup, "web is served by lb1 (verified by lb2)");

@@ -1,4 +1,4 @@
-//! When nodes are polled, and what a node shows for a peer that is stopped, cut off, old or broken.
+//! When nodes are polled, and what a node shows for a peer that is stopped, cut off or broken.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -216,24 +216,15 @@ fn a_node_with_several_addresses_is_one_node() {
     site.lab.wait(LIMIT, "the other address is enough", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
 }
 
-mod older_releases {
-    use super::*;
-
-    #[test]
-    fn the_released_version_is_an_unknown_node_until_it_is_upgraded() {
-        if Program::is_keepalived_under_test() {
-            return;
-        }
-        let site = Site::new(2);
-        let master = site.start(1, &site.configuration(1, "", ""));
-        let without_nodes = site.configuration(2, "", "").replace("@vrrpd nodes", "#");
-        let released = site.lab.host(2).start_copy_of(&downloads::released("788821e"), &without_nodes, &[]);
-        wait_for_line(&site, &master, "10.1.0.2", "older vrrpd");
-        released.stop(LIMIT);
-        // A node answers even if it has no `nodes` line itself.
-        released.restart();
-        wait_for_line(&site, &master, "lb2", "BACKUP");
+#[test]
+fn a_node_without_a_nodes_line_can_be_polled() {
+    if Program::is_keepalived_under_test() {
+        return;
     }
+    let site = Site::new(2);
+    let master = site.start(1, &site.configuration(1, "", ""));
+    let _backup = site.start(2, &site.configuration(2, "", "").replace("@vrrpd nodes", "#"));
+    wait_for_line(&site, &master, "lb2", "BACKUP");
 }
 
 mod last_release {
@@ -243,7 +234,7 @@ mod last_release {
     fn the_last_release_and_this_build_poll_each_other() {
         let site = Site::new(2);
         let master = site.start(1, &site.configuration(1, "", ""));
-        let binary = downloads::released(downloads::LAST_RELEASE);
+        let binary = downloads::last_release();
         let backup = site.lab.host(2).start_copy_of(&binary, &site.configuration(2, "", ""), &[]);
         wait_for_line(&site, &master, "lb2", "BACKUP");
         wait_for_line(&site, &backup, "lb1", "MASTER");

@@ -385,24 +385,21 @@ mod last_release {
     use crate::harness::downloads;
 
     #[test]
-    fn moves_with_a_peer_on_the_last_release_are_verified_unless_it_drains() {
+    fn moves_with_a_peer_on_the_last_release_are_verified() {
         let site = Site::new(2);
         let _servers = [1, 2].map(|number| Server::start(&site, number));
         let master = site.start(1, &site.configuration(1, "", PROBE));
-        let binary = downloads::released(downloads::LAST_RELEASE);
+        let binary = downloads::last_release();
         let peer = site.lab.host(2).start_copy_of(&binary, &site.configuration(2, "", PROBE), &[]);
         wait_for_status(&site, &peer, SERVED_BY_LB1);
 
         assert_run(&master, ON, 0, &[SERVED_BY_LB2]);
         let connection = Client::connect(&site);
-        assert_run(&master, OFF, 0, &["the move is unverified"]);
+        assert_run(&master, OFF, 0, &[SERVED_BY_LB1]);
         drop(connection);
         wait_for_status(&site, &peer, SERVED_BY_LB1);
 
         assert_run(&master, SWITCHOVER, 0, &[SERVED_BY_LB2]);
-        peer.write_configuration(&site.configuration(2, "", "client_probe http://10.0.0.100/"));
-        assert_run(&peer, &["reload"], 0, &[]);
         assert_run(&master, BACK, 0, &[SERVED_BY_LB1]);
-        assert_run(&peer, ON, 0, &["the running daemon is too old to verify it"]);
     }
 }

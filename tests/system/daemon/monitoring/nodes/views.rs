@@ -180,19 +180,11 @@ fn text_from_a_peer_is_bounded_and_escaped_in_every_view() {
     assert!(!metrics.contains("img"), "{metrics}");
 }
 
-mod older_releases {
-    use super::*;
-    use crate::harness::downloads;
-
-    #[test]
-    fn a_daemon_that_cannot_show_the_nodes_is_explained() {
-        let site = Site::new(2);
-        let without_line = |number| site.configuration(number, "", "").replace("@vrrpd nodes", "# nodes");
-        let current = site.start(1, &without_line(1));
-        wait_for_output(&current, 3, &["no `nodes` line"]);
-        assert!(!fetch(&current, 1, "/metrics").contains("vrrpd_node_"));
-        assert!(!fetch(&current, 1, "/").contains("<h2>Nodes"));
-        let released = site.lab.host(2).start_copy_of(&downloads::released("788821e"), &without_line(2), &[]);
-        wait_for_output(&released, 3, &["too old", "vrrpd upgrade"]);
-    }
+#[test]
+fn a_daemon_without_a_nodes_line_explains_why_it_shows_no_nodes() {
+    let site = Site::new(1);
+    let node = site.start(1, &site.configuration(1, "", "").replace("@vrrpd nodes", "# nodes"));
+    wait_for_output(&node, 3, &["no `nodes` line"]);
+    assert!(!fetch(&node, 1, "/metrics").contains("vrrpd_node_"));
+    assert!(!fetch(&node, 1, "/").contains("<h2>Nodes"));
 }

@@ -209,28 +209,6 @@ fn crashes_a_reload_and_an_upgrade_keep_the_states_of_checks() {
     wait_for_state(&lab, &node, 0, "failing");
 }
 
-mod older_releases {
-    use super::*;
-    use crate::harness::downloads;
-
-    #[test]
-    fn the_released_version_runs_the_script_and_upgrades_in_both_directions_keep_the_vip() {
-        let (released, current) = (downloads::released("788821e"), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
-        let lab = Lab::new(1);
-        let server = Server::start(&lab);
-        let text = configuration(&check("port", OPEN, "script /usr/bin/true\n"), "port");
-        let node = lab.host(1).start_copy_of(&released, &text, &[]);
-        wait_for_master(&lab, &node);
-        upgrade_to(&node, current);
-        server.wait_for_probes(&lab, 2);
-        upgrade_to(&node, &released);
-        assert_eq!(node.checker(), None);
-        upgrade_to(&node, current);
-        server.wait_for_probes(&lab, 2);
-        assert_undisturbed(&node);
-    }
-}
-
 #[test]
 fn a_pause_of_all_processes_fails_no_check_but_a_hung_checker_process_does() {
     let lab = Lab::new(1);
