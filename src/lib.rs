@@ -94,10 +94,6 @@ pub use vrrpd_proto::packet;
 /// # Ok::<(), std::io::Error>(())
 /// ```
 pub mod config {
-    /// The deprecated former name of [`ProblemKind`]. It is a re-export because variants cannot be imported through a type alias.
-    pub use vrrpd_config::ProblemKind as Fault;
-    #[expect(deprecated, reason = "part of the stable API")]
-    pub use vrrpd_config::read_again;
     pub use vrrpd_config::{
         Class, Consequence, Excerpt, Fingerprint, InvalidProbe, Level, Listed, Origin, Problem, ProblemKind,
         Reading, Related, ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,

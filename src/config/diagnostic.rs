@@ -38,12 +38,6 @@ impl<'r> ConfigDiagnostic<'r> {
         self.enforcement.rejects_reload()
     }
 
-    /// The same as [`Self::rejects_reload`].
-    #[deprecated(note = "use `rejects_reload`")]
-    pub fn is_harmful(&self) -> bool {
-        self.rejects_reload()
-    }
-
     /// Whether the node does not do what the author of the configuration evidently meant.
     pub fn fails_check(&self) -> bool {
         self.enforcement.fails_check()

@@ -141,12 +141,6 @@ impl<'b> KnownBlocks<'b> {
         (Fingerprint::of(block) == known).then_some((index, block.len()))
     }
 
-    /// Returns the index of the previous configuration's virtual server that has this fingerprint.
-    pub(crate) fn index_of(&self, fingerprint: Fingerprint) -> Option<u32> {
-        let (index, known) = self.candidate(fingerprint.first)?;
-        (known == fingerprint).then_some(index)
-    }
-
     fn candidate(&self, first_line: u32) -> Option<(u32, Fingerprint)> {
         let index = *self.by_first_line.get(&first_line)?;
         Some((index, (*self.fingerprints.get(index as usize)?)?))

@@ -52,8 +52,6 @@ pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};
 pub use self::problem_kind::ProblemKind;
-#[expect(deprecated, reason = "part of the stable API")]
-pub use self::read::read_again;
 pub use self::read::{read, read_offline, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};

@@ -31,22 +31,6 @@ pub fn read_offline(request: &Request<'_>, source: &FileSource) -> Reading {
     read_from(source, request, &Offline)
 }
 
-/// Reads the whole configuration like [`read`]. Virtual servers whose source text matches a fingerprint in `before` are
-/// also marked as unchanged in [`Reading::origins`].
-#[deprecated(note = "use `read`; this function also parses every virtual server")]
-pub fn read_again(request: &Request<'_>, before: &[Option<Fingerprint>]) -> Reading {
-    let known = KnownBlocks::new(before);
-    let mut reading = read(request);
-    for origin in &mut reading.origins {
-        if let Origin::Read(Some(fingerprint)) = *origin
-            && let Some(index) = known.index_of(fingerprint)
-        {
-            *origin = Origin::Unchanged(index);
-        }
-    }
-    reading
-}
-
 /// Reads a configuration for a running daemon, skipping the virtual servers that have not changed.
 ///
 /// `previous` has the fingerprint of each running virtual server, in file order. An interface in `known_interfaces` that no

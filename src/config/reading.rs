@@ -29,8 +29,7 @@ pub struct Reading<M = Model> {
     pub problems: Vec<Problem>,
     /// The preprocessed text, if `config_save_dir` is set.
     pub copy: Option<String>,
-    /// Whether each virtual server of the [`Model`] has changed since the previous read. Used with
-    /// `read_again`.
+    /// The fingerprint of each virtual server of the [`Model`], by which a reload recognizes an unchanged block.
     pub origins: Vec<Origin>,
     /// `reload_check_config` is set, so keepalived treats every reported problem as fatal.
     all_problems_fatal: bool,

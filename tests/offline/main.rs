@@ -4,7 +4,6 @@
 
 mod check_config;
 mod command_line;
-mod deprecated_names;
 mod docs;
 mod failover_group;
 mod tidy;

@@ -214,20 +214,3 @@ fn only_what_differs_is_read_again() {
     assert_eq!(indexes, [Some(2), None, None, Some(0)]);
     assert_eq!(now.problems.iter().map(|problem| problem.line).collect::<Vec<_>>(), [34]);
 }
-
-#[test]
-#[expect(deprecated, reason = "tests the deprecated function")]
-fn read_again_marks_unchanged_servers_in_a_complete_model() {
-    let (original, edited) = original_and_edited();
-    let file = tempfile::NamedTempFile::new().unwrap();
-    let request = Request::offline(file.path());
-    std::fs::write(file.path(), original).unwrap();
-    let before = fingerprints(&crate::read(&request));
-    std::fs::write(file.path(), edited).unwrap();
-    let again = crate::read_again(&request, &before);
-    assert!(matches!(
-        again.origins[..],
-        [Origin::Unchanged(2), Origin::Read(Some(_)), Origin::Read(Some(_)), Origin::Unchanged(0)]
-    ));
-    assert_eq!(again.model, crate::read(&request).model);
-}

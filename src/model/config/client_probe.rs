@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::model::Model;
 use super::probe::{Probe, ProbeEndpoint};
-use super::virtual_server::{BalancedTraffic, Protocol, Service, VirtualService};
+use super::virtual_server::{BalancedTraffic, Protocol};
 
 /// The `client_probe` lines of one instance, which must all succeed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,12 +100,5 @@ impl ClientProbe {
             }
         }
         None
-    }
-
-    /// Like [`Self::balanced_destination`], for `services` of any protocol.
-    #[deprecated(note = "use `balanced_destination`, which distinguishes TCP from UDP")]
-    pub fn balanced_endpoint(&self, model: &Model, services: &[Service]) -> Option<&ProbeEndpoint> {
-        let services = VirtualService::for_any_protocol(services).into_iter();
-        self.balanced_destination(model, &BalancedTraffic::new(services, &model.virtual_server_groups))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::address::{Prefix, VirtualAddress};
 use super::model::Model;
-use super::virtual_server::{BalancedTraffic, Protocol, Service, VirtualService};
+use super::virtual_server::{BalancedTraffic, Protocol};
 use super::vrrp_instance::VrrpInstance;
 
 /// The TCP connections that an instance drains and forwards.
@@ -81,15 +81,6 @@ impl DrainScope {
             scope.add_vip(vip.prefix.address(), traffic);
         }
         if scope.vips.is_empty() { Err(DrainObstacle::NoVip) } else { Ok(scope) }
-    }
-
-    /// Like [`Self::new`]. `services` are virtual servers of any protocol that `model` does not list.
-    ///
-    /// # Errors
-    /// The keyword has no effect on this instance.
-    #[deprecated(note = "use `new`, which distinguishes TCP from UDP")]
-    pub fn of(instance: &VrrpInstance, model: &Model, services: &[Service]) -> Result<Self, DrainObstacle> {
-        Self::new(instance, model, &model.balanced_traffic(&VirtualService::for_any_protocol(services)))
     }
 
     /// Whether `vip` is on the instance's interface, and its sockets work without it. Those of a link-local address do

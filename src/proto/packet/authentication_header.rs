@@ -140,11 +140,5 @@ fn check_value(password: &Password, packet: &AhPacket<'_>) -> [u8; CHECK_LEN] {
     check
 }
 
-#[deprecated(note = "renamed to `AhSigner`")]
-pub type HeaderSeal = AhSigner;
-
-#[deprecated(note = "renamed to `AhPacket`")]
-pub type SealedPacket<'a> = AhPacket<'a>;
-
 #[cfg(test)]
 mod tests;

@@ -204,8 +204,5 @@ impl TrailerRequirements<'_> {
     }
 }
 
-#[deprecated(note = "renamed to `TrailerRequirements`")]
-pub type TrailerProof<'a> = TrailerRequirements<'a>;
-
 #[cfg(test)]
 mod tests;

@@ -48,11 +48,6 @@ pub fn format_addresses(mut addresses: impl Iterator<Item = IpAddr>) -> String {
     }
 }
 
-#[deprecated(note = "renamed to `format_addresses`")]
-pub fn in_words(addresses: impl Iterator<Item = IpAddr>) -> String {
-    format_addresses(addresses)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -22,13 +22,3 @@ pub use datagram::{Datagram, captured_datagram, ipv4_datagram};
 pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerRequirements};
 pub use listing::{Listing, format_addresses};
 pub use vrrp::{Addresses, Advert, ChecksumForm, DecodeError, ReceivedAdvert, Requirements};
-
-/// The deprecated former name of [`RequiredAuthentication`]. Variants cannot be imported through a type alias.
-pub use authentication::RequiredAuthentication as Proof;
-#[expect(deprecated, reason = "part of the stable API")]
-pub use {
-    authentication_header::{HeaderSeal, SealedPacket},
-    hmac_trailer::TrailerProof,
-    listing::in_words,
-    vrrp::{Demands, Heard},
-};

@@ -481,16 +481,5 @@ fn check_checksum(
     Err(DecodeError::Checksum { got: header.checksum, want: without_field.checksum() })
 }
 
-#[deprecated(note = "renamed to `ReceivedAdvert`")]
-pub type Heard<'a> = ReceivedAdvert<'a>;
-
-#[deprecated(note = "renamed to `Requirements`")]
-pub type Demands<'a> = Requirements<'a>;
-
-#[deprecated(note = "renamed to `peek`")]
-pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
-    peek(datagram)
-}
-
 #[cfg(test)]
 mod tests;

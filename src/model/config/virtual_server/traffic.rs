@@ -25,15 +25,6 @@ impl VirtualService {
     pub fn service(&self) -> &Service {
         &self.service
     }
-
-    /// Returns `services` once for each protocol, for a caller that does not know their protocols.
-    pub(crate) fn for_any_protocol(services: &[Service]) -> Vec<Self> {
-        let mut all = Vec::new();
-        for protocol in [Protocol::Tcp, Protocol::Udp] {
-            all.extend(services.iter().map(|service| Self { service: service.clone(), protocol }));
-        }
-        all
-    }
 }
 
 /// The packets that some virtual servers receive, with their groups expanded.
