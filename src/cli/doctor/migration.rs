@@ -4,13 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, ScriptKind, Setting, lint, read};
-use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
 use vrrpd_model::config::{Authentication, Command, Model, Transport};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
-use vrrpd_proto::health::Code;
 
 /// The differences that concern this node.
 #[derive(Default)]
@@ -32,18 +30,17 @@ impl Differences {
     }
 }
 
-/// Returns the differences, the most important first. `running` is the health of this node's vrrpd; if there is one, the
+/// Returns the differences, the most important first. If vrrpd `is_running` on this node, the
 /// migration is over, and only lasting faults are reported.
 pub(super) fn find(
     source: &Request<'_>,
     model: &Model,
-    running: Option<&Health>,
+    is_running: bool,
     is_named_keepalived: bool,
 ) -> Differences {
     let interfaces = model.instances.iter().filter_map(|instance| instance.interface.as_ref());
     let mut search = Search {
         model,
-        running,
         host: ThisHost::default(),
         found: BTreeMap::new(),
         examined_interfaces: interfaces.map(IfName::as_str).collect(),
@@ -57,7 +54,7 @@ pub(super) fn find(
     for block in Setting::read_all(source).iter().filter(|block| is_used(block, model)) {
         search.block(block);
     }
-    if running.is_none() {
+    if !is_running {
         search.errors(source);
         search.units();
     }
@@ -67,7 +64,7 @@ pub(super) fn find(
     }
     let applies = |difference: Difference| {
         let concerns_name = matches!(difference, Difference::ScriptNamesKeepalived | Difference::UnitSetting);
-        !(concerns_name && is_named_keepalived) && (running.is_none() || difference.outlasts_migration())
+        !(concerns_name && is_named_keepalived) && (!is_running || difference.outlasts_migration())
     };
     let found = search.found.into_iter().filter(|((difference, ..), _)| applies(*difference));
     let found = found.map(|((difference, file, line), text)| FileFinding::new(difference, file, line, &text));
@@ -103,7 +100,6 @@ impl Lines {
 
 struct Search<'a> {
     model: &'a Model,
-    running: Option<&'a Health>,
     host: ThisHost,
     /// The text of each finding. A line that several instances share is reported once.
     found: BTreeMap<(Difference, PathBuf, u32), String>,
@@ -261,50 +257,20 @@ impl Search<'_> {
             self.add(Difference::ScriptCannotRun, setting.place(), text);
         }
 
-        if let Some((difference, text)) = self.of_skipped_script(block, setting, program, user) {
-            self.add(difference, setting.place(), text);
+        if let Some(text) = self.describe_skipped_script(program, user, is_check) {
+            self.add(Difference::ScriptStartsToRun, setting.place(), text);
         }
     }
 
-    /// Describes a script that keepalived skips, or that vrrpd ignores only until its next restart.
-    fn of_skipped_script(
-        &self,
-        block: &Setting,
-        setting: &Setting,
-        program: &str,
-        user: Option<&str>,
-    ) -> Option<(Difference, String)> {
-        let is_check = is_health_check(setting);
-        let skipped = self.host.skipped_by_keepalived(program, user);
-        let was_ignored = match &skipped {
-            Some(skipped) => !skipped.by_all_versions,
-            // Without a host, the model lists only the checks with shell syntax.
-            None => self.model.formerly_ignored_checks.contains(block.argument()),
-        };
-        let name = match block.keyword() {
-            "MISC_CHECK" => format!("MISC_CHECK {}", program.rsplit('/').next().unwrap_or_default()),
-            _ => block.argument().to_owned(),
-        };
-        if is_check && was_ignored && self.is_ignored_now(&name) {
-            let text =
-                format!("health check {name} fails and is ignored, but will count after the next restart");
-            return Some((Difference::CheckCountsAfterRestart, text));
-        }
-
-        let skipped = skipped?;
+    /// Describes a script that keepalived skips.
+    fn describe_skipped_script(&self, program: &str, user: Option<&str>, is_check: bool) -> Option<String> {
+        let skipped = self.host.skipped_by_keepalived(program, user)?;
         let effect = match (is_check, skipped.by_all_versions) {
             (true, true) => " and counts its failures after its first success",
             (true, false) => " and counts its failures from every start or restart",
             (false, _) => "",
         };
-        let text = format!("vrrpd runs {program}{effect}, but {}", skipped.reason);
-        Some((Difference::ScriptStartsToRun, text))
-    }
-
-    fn is_ignored_now(&self, check: &str) -> bool {
-        let mut problems = self.running.iter().flat_map(|health| &health.problems);
-        problems
-            .any(|problem| problem.code.known() == Some(Code::CheckDisabled) && problem.object.name == check)
+        Some(format!("vrrpd runs {program}{effect}, but {}", skipped.reason))
     }
 
     /// Reports the lines of a script that have another effect.

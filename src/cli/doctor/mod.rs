@@ -69,10 +69,9 @@ pub fn run_doctor(
     let diagnose = |model: Model| {
         let mut migration = Differences::default();
         if request.interface.is_none() {
-            let running =
-                client::status(socket, &[]).ok().map(|reply| reply.value.health.unwrap_or_default());
+            let is_running = client::status(socket, &[]).is_ok();
             migration =
-                migration::find(&source, &model, running.as_ref(), options.name.is_installed_as_keepalived());
+                migration::find(&source, &model, is_running, options.name.is_installed_as_keepalived());
         }
         let mut report = examine(request, &model, migration, socket)?;
         allow::apply(&mut report, &request.allowed, &source);

@@ -27,8 +27,8 @@ pub(crate) struct Start {
     pub(crate) is_first: bool,
     /// A reload has replaced the previous checker process, which was running the health checks of `config`.
     pub(crate) continues_checks: bool,
-    /// The notifications of earlier checker processes; `None` if they belonged to a version that does not record them.
-    pub(crate) resume: Option<Box<Resume>>,
+    /// The notifications of earlier checker processes.
+    pub(crate) resume: Box<Resume>,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
     pub(crate) orphan: Option<i32>,

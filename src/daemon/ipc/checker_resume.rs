@@ -80,11 +80,6 @@ impl Resume {
         }
     }
 
-    /// Whether a version that cannot read this value must notify every quorum again, so that none is lost.
-    pub(crate) fn is_quorum_pending(&self) -> bool {
-        self.notified.has_unreported_quorum() || self.queued.scripts.keys().any(NotifySubject::is_quorum)
-    }
-
     pub(crate) fn into_notified(self) -> Notified {
         self.notified
     }

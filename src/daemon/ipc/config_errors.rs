@@ -89,7 +89,7 @@ impl Entry {
     /// Hashes the message without the name of its block, so that a copy of the block has the same error.
     ///
     /// An upgrade or rollback compares this hash with those in the [`ErrorBaseline`] of another release. It must
-    /// therefore be computed from the text, exactly as 0.9.0 does.
+    /// therefore be computed from the text, exactly as 1.2.0 does.
     fn message_digest(&self) -> u64 {
         let without_name = |kind| Some(self.text.strip_prefix(kind)?.split_once("` ")?.1);
         let of_block = ["vrrp_instance `", "vrrp_sync_group `"].into_iter().find_map(without_name);
@@ -144,12 +144,7 @@ impl ConfigErrors {
     /// Like [`Self::added_to`], for a running configuration that another version has read. Unchanged text has no new
     /// errors, whatever this version finds in it.
     pub(crate) fn added_by_edit(&self, running: &ErrorBaseline) -> Option<String> {
-        self.unknown_to(&running.digests()).filter(|_| self.is_edited_since(running))
-    }
-
-    /// Whether the configuration's text differs from that which another version has read.
-    pub(crate) fn is_edited_since(&self, running: &ErrorBaseline) -> bool {
-        self.text_digest != running.text
+        self.unknown_to(&running.digests()).filter(|_| self.text_digest != running.text)
     }
 
     fn unknown_to(&self, known: &HashSet<u64>) -> Option<String> {

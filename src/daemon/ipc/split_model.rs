@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::BaseModel;
-use vrrpd_model::config::{GlobalDefs, Model, Test, VrrpInstance, VrrpScript};
+use vrrpd_model::config::{GlobalDefs, Model, Test, VrrpInstance};
 use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::state_file::build_hash;
@@ -51,10 +51,6 @@ impl SplitModel {
     /// Returns the configuration without its instances and virtual servers.
     pub(crate) fn without_instances(&self) -> &Model {
         self.base.without_servers()
-    }
-
-    pub(crate) fn scripts_mut(&mut self) -> &mut [VrrpScript] {
-        &mut self.base.without_servers_mut().scripts
     }
 
     /// Returns the command or probe of each track script.

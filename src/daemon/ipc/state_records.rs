@@ -56,7 +56,8 @@ pub(crate) const LEASE_UNTIL: u64 = 65;
 pub(crate) const CHECK_UNKNOWN: u64 = 68;
 const CHECK_DOWN: u64 = 69;
 const CHECK_UP: u64 = 70;
-/// A record that shows that the writer saves sync groups and notify scripts. Version 0.1.0 drops it.
+/// A record that shows that the writer saves sync groups and notify scripts. Without it, 1.2.0 would infer them
+/// from the instances and the running processes.
 pub(crate) const HAS_NOTIFICATIONS: [u64; RECORD_WORDS] = [0, 0, 71];
 /// A sync group's record holds its name hash, and this number plus the state field of an instance's record.
 pub(crate) const GROUP: u64 = 72;
@@ -114,8 +115,6 @@ pub(crate) struct Records {
     pub(crate) groups: FxHashMap<u64, Record>,
     /// The latest notify scripts of each instance and sync group, which may have exited.
     pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
-    /// Whether the writer has saved `groups` and `scripts`.
-    pub(crate) has_notifications: bool,
     /// The last AH sequence number that each instance has sent.
     pub(crate) ah_sequences: FxHashMap<u64, u32>,
     /// Whether each BFD session is up.
@@ -151,7 +150,6 @@ impl Records {
         for (index, entry) in entries.iter().enumerate() {
             match *entry {
                 TAKEOVER_FILE => records.has_takeover_file = true,
-                HAS_NOTIFICATIONS => records.has_notifications = true,
                 [key, process, kind @ (NOTIFY_SCRIPT | OVERTAKEN_SCRIPT)] if process != 0 => {
                     let process = ProcessId::from_word(process);
                     let script = SavedScript { process, is_overtaken: kind == OVERTAKEN_SCRIPT };
@@ -259,9 +257,7 @@ impl Records {
         for (&key, scripts) in &self.scripts {
             entries.extend(scripts.iter().map(|script| script.to_record(key)));
         }
-        if self.has_notifications {
-            entries.push(HAS_NOTIFICATIONS);
-        }
+        entries.push(HAS_NOTIFICATIONS);
 
         for (&key, &is_up) in &self.sessions {
             entries.push([key, 0, session_word(is_up)]);

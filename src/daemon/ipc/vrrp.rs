@@ -71,10 +71,6 @@ impl PackedServer {
             client_needs: client_needs.fold(CheckNeeds::default(), CheckNeeds::merge),
         }
     }
-
-    pub(crate) fn has_scripts(&self) -> bool {
-        self.has_scripts
-    }
 }
 
 /// A configuration with its host lookups (users, paths, permissions) resolved.
@@ -381,7 +377,9 @@ pub(crate) enum FromVrrp {
     Proven(Vec<Test>),
     /// Events of VRRP instances for which the supervisor sends email alerts.
     Notices(Vec<(InstanceId, Notice)>),
-    QueuedScripts(QueuedScripts),
+    /// Whether notify scripts of removed instances or sync groups have yet to start. The state file does not list them,
+    /// so another process would not run them.
+    UnsavedScripts(bool),
     /// Whether a lease depends on a previous etcd password or TLS file, which only this process has.
     EtcdFallback(bool),
     /// State changes of instances.
@@ -400,27 +398,9 @@ pub(crate) enum FromVrrp {
     Interfaces(Vec<IfName>),
     /// The response to [`ToVrrp::QueryInstances`] with the index `first`. The supervisor forwards `batch` to the
     /// control process without decoding it.
-    Instances {
-        first: usize,
-        batch: Packed<StatusBatch>,
-    },
+    Instances { first: usize, batch: Packed<StatusBatch> },
     /// The response to [`ToVrrp::QueryProblems`] with the cursor `first`. `next` is the cursor of the next page.
-    Problems {
-        first: usize,
-        problems: Vec<Problem>,
-        next: Option<usize>,
-    },
+    Problems { first: usize, problems: Vec<Problem>, next: Option<usize> },
     /// The VRRP process has received SIGHUP, which is meant for the supervisor.
     ReloadRequested,
-}
-
-/// The notify scripts that have yet to start, as far as they matter to an upgrade.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum QueuedScripts {
-    #[default]
-    None,
-    /// The state file lists them all. Version 0.1.0 would lose those of sync groups, and their order.
-    Saved,
-    /// Some belong to removed instances or sync groups, so another process would not run them.
-    Unsaved,
 }

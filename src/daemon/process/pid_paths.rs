@@ -9,8 +9,6 @@ use tracing::warn;
 use vrrpd_host::with_suffix;
 use vrrpd_model::config::GlobalDefs;
 
-use super::other_daemon::{OtherDaemon, Role};
-use super::pid_file::is_locked;
 use crate::cli::Options;
 
 /// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
@@ -59,14 +57,8 @@ impl PidPaths {
     /// only) nor `-C` (checker only), a `-C` daemon is selected if no VRRP daemon has a pid file.
     pub(crate) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
         let (vrrp, lvs) = (Self::with_vrrp(options, global), Self::without_vrrp(options, global));
-        let is_lvs = if options.config.without_vrrp {
-            // A `-C` daemon that an earlier release started keeps the VRRP pid file across upgrades.
-            let has_old_paths =
-                is_locked(&vrrp.worker) && OtherDaemon::named_in(&vrrp.worker, Role::Vrrp).is_none();
-            lvs.worker.exists() || !has_old_paths
-        } else {
-            !options.config.vrrp_only && !vrrp.worker.exists() && lvs.worker.exists()
-        };
+        let is_lvs = options.config.without_vrrp
+            || (!options.config.vrrp_only && !vrrp.worker.exists() && lvs.worker.exists());
         if is_lvs { lvs } else { vrrp }
     }
 

@@ -4,14 +4,12 @@ use std::ffi::OsString;
 use std::fs;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 use nix::unistd::{SysconfVar, sysconf};
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::Command;
 
 /// A pid together with the process's start time, which distinguishes it from a later process with the same pid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -145,14 +143,6 @@ pub(crate) fn own_thread_count() -> Option<u32> {
     // `/proc` may belong to an outer PID namespace, in which this process has another pid.
     let text = fs::read("/proc/self/stat").ok()?;
     Stat::parse(std::process::id().cast_signed(), &text).map(|stat| stat.threads)
-}
-
-/// Whether a process with these `arguments` runs `command`, possibly in an interpreter.
-pub(crate) fn runs(arguments: &[OsString], command: &Command) -> bool {
-    let tail = &arguments[arguments.len().saturating_sub(command.argv.len())..];
-    let ([found, found_args @ ..], [program, args @ ..]) = (tail, &command.argv[..]) else { return false };
-    Path::new(found).file_name() == Path::new(program).file_name()
-        && found_args.iter().eq(args.iter().map(String::as_str))
 }
 
 #[cfg(test)]

@@ -2,9 +2,7 @@
 
 use std::borrow::Cow;
 
-use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::{Map, Value};
 use vrrpd_model::config::{
     Balancing, FirewallTable, GlobalDefs, Model, Statics, VirtualServer, VirtualServerGroup,
 };
@@ -19,8 +17,6 @@ struct StoredModel<'a> {
     statics: Cow<'a, Statics>,
     virtual_server_groups: Cow<'a, [VirtualServerGroup]>,
     virtual_servers: Cow<'a, [VirtualServer]>,
-    #[serde(flatten, skip_deserializing)]
-    placeholders: Map<String, Value>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -28,37 +24,24 @@ struct StoredModel<'a> {
 struct StoredGlobal {
     firewall: FirewallTable,
     balancing: Balancing,
-    #[serde(flatten, skip_deserializing)]
-    placeholders: Map<String, Value>,
-}
-
-/// Constant values for the rest of a configuration. The first build of 0.1.0 rejects an inventory with
-/// missing fields.
-#[derive(Deserialize)]
-struct Placeholders {
-    model: Map<String, Value>,
-    global: Map<String, Value>,
 }
 
 impl<'a> StoredModel<'a> {
-    fn new(model: &'a Model) -> serde_json::Result<Self> {
-        let placeholders: Placeholders = serde_json::from_slice(include_bytes!("placeholders.json"))?;
-        Ok(Self {
+    fn new(model: &'a Model) -> Self {
+        Self {
             global: StoredGlobal {
                 firewall: model.global.firewall.clone(),
                 balancing: model.global.balancing.clone(),
-                placeholders: placeholders.global,
             },
             instances: model.instances.iter().cloned().map(StoredInstance).collect(),
             statics: Cow::Borrowed(&model.statics),
             virtual_server_groups: Cow::Borrowed(&model.virtual_server_groups),
             virtual_servers: Cow::Borrowed(&model.virtual_servers),
-            placeholders: placeholders.model,
-        })
+        }
     }
 
     fn into_model(self) -> Model {
-        let StoredGlobal { firewall, balancing, .. } = self.global;
+        let StoredGlobal { firewall, balancing } = self.global;
         Model {
             global: GlobalDefs { firewall, balancing, ..GlobalDefs::default() },
             instances: self.instances.into_iter().map(|instance| instance.0).collect(),
@@ -71,7 +54,7 @@ impl<'a> StoredModel<'a> {
 }
 
 pub(crate) fn serialize<S: Serializer>(model: &Model, serializer: S) -> Result<S::Ok, S::Error> {
-    StoredModel::new(model).map_err(S::Error::custom)?.serialize(serializer)
+    StoredModel::new(model).serialize(serializer)
 }
 
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Model, D::Error> {
@@ -79,8 +62,8 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
 }
 
 pub(crate) fn serialize_all<S: Serializer>(models: &[Model], serializer: S) -> Result<S::Ok, S::Error> {
-    let stored: Result<Vec<_>, _> = models.iter().map(StoredModel::new).collect();
-    stored.map_err(S::Error::custom)?.serialize(serializer)
+    let stored: Vec<_> = models.iter().map(StoredModel::new).collect();
+    stored.serialize(serializer)
 }
 
 pub(crate) fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Model>, D::Error> {

@@ -32,8 +32,7 @@ use super::reload::{Previews, Recipient, Reload, ReloadEvent, Running};
 use super::reload_policy::ReloadPolicy;
 use super::service_status::ServiceStatus;
 use super::upgrade::{
-    IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
-    UpgradeHandover,
+    InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError, UpgradeHandover,
 };
 use crate::cli::Options;
 use crate::daemon::ipc::split_model::SplitModel;
@@ -86,7 +85,6 @@ pub(crate) struct Supervisor<'a> {
     reload: Reload,
     previews: Previews,
     upgrade: Upgrade,
-    ignored_checks: IgnoredChecks,
     commands: Commands,
     recovery: Recovery,
     health: Collector,
@@ -110,10 +108,7 @@ pub(crate) struct Supervisor<'a> {
 impl<'a> Supervisor<'a> {
     /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
     pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
-        let Startup { logs, mut fifos, mut pid_files, mut inherited, mut config, .. } = startup;
-        let inherit = |previous: &InheritedState| IgnoredChecks::inherit(previous.handover(), &config);
-        let ignored_checks = inherited.as_ref().map(inherit).unwrap_or_default();
-        ignored_checks.apply(&mut config);
+        let Startup { logs, mut fifos, mut pid_files, mut inherited, config, .. } = startup;
         let LoadedConfig { model, servers, permissions, envelope, errors, sources, account } = config;
         let confinement = Confinement::new(account, model.global());
         let stored = StoredConfig::new(model, servers, permissions, errors, sources, confinement, &mut fifos);
@@ -183,7 +178,6 @@ impl<'a> Supervisor<'a> {
             alerts: Alerts::new(model.global.mail.faults),
             config: stored,
             upgrade: Upgrade::new(inherited, startup.directory),
-            ignored_checks,
             commands,
             recovery,
             signals,
@@ -337,7 +331,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Settings(_)
                 | FromVrrp::Proven(_)
                 | FromVrrp::Notices(_)
-                | FromVrrp::QueuedScripts(_)
+                | FromVrrp::UnsavedScripts(_)
                 | FromVrrp::EtcdFallback(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::InstancesStopped
@@ -620,9 +614,9 @@ impl<'a> Supervisor<'a> {
 
     /// Borrows the reload and the previews together with what they consult.
     fn reviewers(&mut self) -> (&mut Reload, &mut Previews, Running<'_>) {
-        let Self { reload, previews, config, ignored_checks, recovery, commands, children, .. } = self;
+        let Self { reload, previews, config, recovery, commands, children, .. } = self;
         let (admin, control) = (commands.admin_state(), children.control_mut());
-        (reload, previews, Running { config, ignored_checks, recovery, admin, control })
+        (reload, previews, Running { config, recovery, admin, control })
     }
 
     fn advance_reload(&mut self, event: ReloadEvent) {
@@ -738,10 +732,7 @@ impl<'a> Supervisor<'a> {
     /// Takes the next step of a requested upgrade, unless a reload, a process start or an operator command is
     /// in progress. Does not return if the new binary is executed.
     async fn advance_upgrade(&mut self) -> Result<(), UpgradeError> {
-        if !self.reload.is_idle()
-            || self.children.is_busy(self.upgrade.resumes_scripts())
-            || self.commands.is_busy()
-        {
+        if !self.reload.is_idle() || self.children.is_busy() || self.commands.is_busy() {
             return Ok(());
         }
         match self.upgrade.next_step() {
@@ -778,7 +769,6 @@ impl<'a> Supervisor<'a> {
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);
         self.children.save(&mut handover);
-        IgnoredChecks::save(&model, &mut handover);
         handover
     }
 
@@ -790,7 +780,7 @@ impl<'a> Supervisor<'a> {
         // The new binary restarts the FIFO scripts. Unread lines stay in the FIFOs.
         self.stop_fifo_scripts().await;
         std::mem::replace(&mut self.mailer, Mailer::start(envelope.clone())).finish().await;
-        self.children.pause_for_upgrade(binary.resumes_scripts).await;
+        self.children.pause_for_upgrade().await;
         self.signals.requeue_for_exec().await;
         if self.reload.take_queued().is_some() {
             signals::raise_sighup();

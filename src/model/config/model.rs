@@ -28,8 +28,8 @@ pub struct Model {
     pub scripts: Vec<VrrpScript>,
     /// The track scripts that an error has disabled for all or some of their instances, sorted by name. Names are unique.
     pub omitted_scripts: Vec<OmittedScript>,
-    /// The names of the track scripts that count from their first run, but that vrrpd 0.1.0 ignored until their first
-    /// success. They have [`VrrpScript::unproven`] only in a daemon that was upgraded while it ignored them.
+    /// The names of the track scripts that count from their first run, but have shell syntax or are skipped by some
+    /// versions of keepalived.
     pub formerly_ignored_checks: BTreeSet<String>,
     /// The names of the `vrrp_script` blocks that have a `probe` but no `script`, which keepalived drops. It is empty
     /// if the configuration is not meant for keepalived. This is not a field of [`VrrpScript`], so that adding or

@@ -118,11 +118,6 @@ impl Balancer {
         self.scheduler.silence_first_registration();
     }
 
-    /// Returns two scripts for each virtual and real server, if configured: that of its state, and that of the other state.
-    pub fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
-        self.pools.iter().flat_map(Pool::notify_scripts)
-    }
-
     /// Returns when the load balancer's next timer expires. The caller must then pass it [`Event::Due`].
     pub fn deadline(&self) -> Option<Instant> {
         match (&self.phase, &self.unreported_start) {

@@ -61,11 +61,6 @@ impl Notified {
         }
     }
 
-    /// Whether the first quorum notification of a virtual server may still be due.
-    pub fn has_unreported_quorum(&self) -> bool {
-        self.servers.is_empty() || self.servers.values().any(|server| server.quorum.is_none())
-    }
-
     pub(super) fn next_id(&self) -> u32 {
         self.next_id
     }

@@ -52,7 +52,7 @@ pub struct NotifySubject {
 
 impl NotifySubject {
     /// Whether the subject is a virtual server.
-    pub fn is_quorum(&self) -> bool {
+    fn is_quorum(&self) -> bool {
         self.real.is_none()
     }
 }

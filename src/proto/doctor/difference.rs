@@ -12,7 +12,6 @@ pub enum Difference {
     StrictModeOff,
     ScriptStartsToRun,
     ScriptCannotRun,
-    CheckCountsAfterRestart,
     ShortScriptTime,
     StricterServerCheck,
     ConfigurationError,
@@ -26,7 +25,7 @@ pub enum Difference {
 }
 
 impl Difference {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 17] = [
         Self::ForeignSource,
         Self::ScriptNamesKeepalived,
         Self::BothUnitsEnabled,
@@ -34,7 +33,6 @@ impl Difference {
         Self::StrictModeOff,
         Self::ScriptStartsToRun,
         Self::ScriptCannotRun,
-        Self::CheckCountsAfterRestart,
         Self::ShortScriptTime,
         Self::StricterServerCheck,
         Self::ConfigurationError,
@@ -55,7 +53,6 @@ impl Difference {
                 | Self::ScriptNamesKeepalived
                 | Self::BothUnitsEnabled
                 | Self::ScriptCannotRun
-                | Self::CheckCountsAfterRestart
         )
     }
 
@@ -118,14 +115,6 @@ impl Difference {
                               service is down. Neither runs a command line in a shell, so a pipe has no effect.",
                 remedy: "Correct the script's first line or its line ends, or install the interpreter. Move a command \
                          line with shell operators into a script.",
-            },
-            Self::CheckCountsAfterRestart => Definition {
-                name: "check-counts-after-restart",
-                title: "an ignored health check will count after a restart",
-                explanation: "vrrpd 0.1.0 ignored more health checks until their first success, and an upgrade keeps \
-                              ignoring them. After the next restart their failures count, and can put the node into \
-                              FAULT.",
-                remedy: "Repair or remove the check before the next restart; `vrrpd status` shows why it fails.",
             },
             Self::ShortScriptTime => Definition {
                 name: "short-script-time",

@@ -26,7 +26,7 @@ pub enum DrainWarning {
     BridgedNat(SocketAddr),
     SuccessorLacksKeyword,
     SuccessorCannotForward,
-    /// The new master has sent no query. It may still forward, because version 1.1.0 does so without asking.
+    /// The new master has sent no query.
     Unconfirmed,
 }
 

@@ -49,8 +49,6 @@ pub(super) struct Tracking {
     check_indexes: FxHashMap<ScriptId, usize>,
     /// The track scripts that are not in effect, each with the time since which that is so.
     omitted_checks: Vec<(Instant, OmittedScript)>,
-    /// The names of the track scripts that are ignored until their first success only because of an upgrade.
-    ignored_until_restart: Vec<String>,
     check_queue: CheckQueue,
     probe_deadlines: ProbeDeadlines,
     next_script: u32,
@@ -81,7 +79,6 @@ impl Tracking {
     pub(super) fn configure(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
         self.replace_checks(now, &model.scripts, out);
         self.replace_omitted_checks(now, &model.omitted_scripts);
-        self.ignored_until_restart = ignored_until_restart(model);
         self.replace_quorums(now, &model.track_processes);
         self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
 
@@ -288,11 +285,6 @@ impl Tracking {
         if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() }
     }
 
-    /// Whether the failures of a track script are ignored now, and will count after the daemon is restarted.
-    pub(super) fn is_ignored_until_restart(&self, check: &ScriptMonitor) -> bool {
-        check.ignores_failures() && self.ignored_until_restart.contains(&check.settings().name)
-    }
-
     /// Returns the checks with probes that an instance tracks.
     pub(super) fn probed_checks(&self) -> impl Iterator<Item = (ScriptId, &ScriptMonitor)> {
         probed_checks(&self.checks, &self.trackers)
@@ -465,17 +457,6 @@ impl Trackers {
         }
         trackers
     }
-}
-
-/// Returns the names of the track scripts that are ignored until their first success only because of an upgrade.
-fn ignored_until_restart(model: &Model) -> Vec<String> {
-    let mut names = Vec::new();
-    for script in &model.scripts {
-        if script.unproven && model.formerly_ignored_checks.contains(&script.name) {
-            names.push(script.name.clone());
-        }
-    }
-    names
 }
 
 /// Resolves the names of the objects that each instance tracks. If several scripts share a name, the first is

@@ -52,8 +52,6 @@ impl PipeEnd {
         let access = match (pipe.mode() & 0o7777, opened) {
             (MARKED_MODE | STDERR_MODE, 0o400) if number == 2 => Access::Drains,
             (MARKED_MODE, 0o200 | 0o600) => Access::Writes,
-            // Version 0.1.0 sets no mark, and starts no drain for the services that its agents leave running.
-            (STDERR_MODE, 0o600) if descends_from_agent(process) => Access::Writes,
             _ => return None,
         };
         Some(Self { process, path, inode: pipe.ino(), access })
@@ -76,11 +74,6 @@ impl PipeEnd {
             .is_ok_and(|pipe| pipe.file_type().is_fifo() && pipe.ino() == self.inode)
             .then_some(file)
     }
-}
-
-fn descends_from_agent(process: Pid) -> bool {
-    let environment = fs::read(format!("/proc/{process}/environ")).unwrap_or_default();
-    environment.split(|byte| *byte == 0).any(|entry| entry.starts_with(WORKER_VARIABLE.as_bytes()))
 }
 
 /// Returns the drain processes of the pipe with this inode.

@@ -40,9 +40,7 @@ fn with_alpha_a_restored_quorum_is_reported_only_after_a_check_has_passed() {
     let mut harness = restarted("alpha", &[]);
     harness.replace_worker(&pool("smtp_alert no\nalpha", "", ""));
     harness.expect(&[]);
-    assert!(harness.notified.has_unreported_quorum());
     harness.run(1);
-    assert!(!harness.notified.has_unreported_quorum());
     harness.expect(&[
         "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 UP",
         UP,

@@ -147,7 +147,6 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
         )]
         .into_iter()
         .collect(),
-        has_notifications: true,
     };
     let text = known.to_bytes(1);
     assert_eq!(Records::read(&text, 1), Some(known));

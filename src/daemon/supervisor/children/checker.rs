@@ -74,8 +74,8 @@ pub(crate) struct CheckerProcess {
     /// A checker process has filled the IPVS table and has not emptied it, so its replacement must not apply
     /// `lvs_flush`.
     has_filled_table: bool,
-    /// The notifications of the checker processes so far; `None` just after an upgrade from a version without a record.
-    resume: Option<Resume>,
+    /// The notifications of the checker processes so far.
+    resume: Resume,
     /// The checker process has crashed or hung, and [`CheckerEvent::Failed`] has not been returned yet.
     has_failed: bool,
     /// Pid of a checker process that a killed daemon left running. This daemon's first checker process waits for its
@@ -144,7 +144,7 @@ impl CheckerProcess {
             keeps_table: config.model.global().process.keep_table,
             marks: FirewallMarks::default(),
             has_filled_table: false,
-            resume: Some(Resume::default()),
+            resume: Resume::default(),
             has_failed: false,
             orphan: orphan_named_in(&paths.others[0]),
             undo,
@@ -366,7 +366,7 @@ impl CheckerProcess {
             privileges,
             is_first: !self.has_filled_table,
             continues_checks: is_replacement && applied.is_some(),
-            resume: self.resume.clone().map(Box::new),
+            resume: Box::new(self.resume.clone()),
             orphan: self.orphan.take(),
             is_master: self.is_master,
             undo_log: self.undo.clone(),
@@ -461,7 +461,7 @@ impl CheckerProcess {
             }
             // The checker process retries, and reports if IPVS stays unavailable.
             FromChecker::LoadModule => drop(blocking::try_spawn(Ipvs::load_module)),
-            FromChecker::Resume(updates) => self.resume.get_or_insert_default().apply(updates),
+            FromChecker::Resume(updates) => self.resume.apply(updates),
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
             FromChecker::LastStatus(status) => self.last_status = Some(status),
@@ -578,7 +578,7 @@ impl CheckerProcess {
         }
         let mut on_message = |message| match message {
             FromChecker::Mail(alert) => send_mail(alert),
-            FromChecker::Resume(updates) => self.resume.get_or_insert_default().apply(updates),
+            FromChecker::Resume(updates) => self.resume.apply(updates),
             FromChecker::LastStatus(status) => self.last_status = Some(status),
             _ => {}
         };
@@ -598,13 +598,6 @@ impl CheckerProcess {
             self.clear_undo_log();
         }
         is_clean
-    }
-
-    /// Makes the checker process start its queued notify scripts as at shutdown. [`Self::kill`] must follow.
-    pub(super) fn start_queued_scripts(&mut self) {
-        if self.resume.as_ref().is_some_and(|resume| !resume.queued().is_empty()) {
-            self.process.send(&ToChecker::Leave);
-        }
     }
 
     /// Ends the checker process for an upgrade. The next process takes over the IPVS table and the unfinished
@@ -636,7 +629,6 @@ impl CheckerProcess {
     pub(super) fn save(&self) -> CheckerState {
         CheckerState {
             has_filled_table: self.has_filled_table,
-            quorum_pending: self.resume.as_ref().is_some_and(Resume::is_quorum_pending),
             resume: self.resume.clone(),
             undo: self.undo.clone(),
             marks: self.marks.given.clone().into_iter().collect(),
@@ -647,11 +639,10 @@ impl CheckerProcess {
     /// Restores the checker process's state that the previous binary has handed over. `config` is the
     /// configuration that runs from now on.
     pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &UpgradeHandover) {
-        let CheckerState { has_filled_table, quorum_pending, resume, undo, marks, proven } =
-            handover.checker.clone();
+        let CheckerState { has_filled_table, resume, undo, marks, proven } = handover.checker.clone();
         self.proven = proven.into_iter().collect();
         self.has_filled_table = has_filled_table;
-        self.resume = resume.or_else(|| (quorum_pending || !has_filled_table).then(Resume::default));
+        self.resume = resume;
         self.undo = undo;
         let old = &handover.model;
         let old_marks =

@@ -303,18 +303,14 @@ impl Children {
     }
 
     /// Whether an upgrade must wait, because the VRRP process is starting or the checker process is executing a
-    /// command or being replaced. `resumes_scripts` is whether the new binary runs queued notify scripts.
-    pub(crate) fn is_busy(&self, resumes_scripts: bool) -> bool {
-        !self.vrrp.is_settled(resumes_scripts) || self.checker.is_busy()
+    /// command or being replaced.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.vrrp.is_settled() || self.checker.is_busy()
     }
 
     /// Kills the children that must not run during an upgrade. The VRRP process and the active BFD process keep running.
-    /// `resumes_scripts` is whether the new binary runs the checker process's queued notify scripts.
-    pub(crate) async fn pause_for_upgrade(&mut self, resumes_scripts: bool) {
+    pub(crate) async fn pause_for_upgrade(&mut self) {
         self.vrrp.send(&ToVrrp::ProbesSuspended);
-        if !resumes_scripts {
-            self.checker.start_queued_scripts();
-        }
         self.checker.kill().await;
         self.bfd.kill_standby().await;
         self.control.kill().await;

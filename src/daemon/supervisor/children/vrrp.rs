@@ -16,7 +16,7 @@ use vrrpd_sys::log::LogSettings;
 
 use super::needs;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, QueuedScripts, ToVrrp};
+use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, ToVrrp};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
@@ -82,8 +82,8 @@ pub(crate) struct VrrpProcess {
     held_reload: Option<PackedConfig>,
     /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
     has_been_ready: bool,
-    /// The last [`FromVrrp::QueuedScripts`] of the running process.
-    queued_scripts: QueuedScripts,
+    /// The last [`FromVrrp::UnsavedScripts`] of the running process.
+    has_unsaved_scripts: bool,
     /// Since when the running process has reported [`FromVrrp::EtcdFallback`].
     etcd_fallback_since: Option<Instant>,
 }
@@ -120,7 +120,7 @@ impl VrrpProcess {
             is_being_replaced: false,
             held_reload: None,
             has_been_ready: false,
-            queued_scripts: QueuedScripts::None,
+            has_unsaved_scripts: false,
             etcd_fallback_since: None,
         })
     }
@@ -142,7 +142,7 @@ impl VrrpProcess {
     /// `--dont-respawn`.
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
-        self.queued_scripts = QueuedScripts::None;
+        self.has_unsaved_scripts = false;
         self.etcd_fallback_since = None;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
@@ -232,12 +232,8 @@ impl VrrpProcess {
     }
 
     /// Whether the first startup is complete, no restart is in progress, and an upgrade would lose no notify script.
-    pub(super) fn is_settled(&self, resumes_scripts: bool) -> bool {
-        let resumable = if resumes_scripts { QueuedScripts::Saved } else { QueuedScripts::None };
-        self.has_been_ready
-            && !self.is_being_replaced
-            && self.is_running()
-            && self.queued_scripts <= resumable
+    pub(super) fn is_settled(&self) -> bool {
+        self.has_been_ready && !self.is_being_replaced && self.is_running() && !self.has_unsaved_scripts
     }
 
     /// Whether a lease depends on etcd credentials that only the running VRRP process has.
@@ -285,8 +281,8 @@ impl VrrpProcess {
     /// Waits for a message from the VRRP process, its exit, or the end of its restart delay. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
-        if let Event::Message(FromVrrp::QueuedScripts(queued)) = event {
-            self.queued_scripts = queued;
+        if let Event::Message(FromVrrp::UnsavedScripts(has_unsaved)) = event {
+            self.has_unsaved_scripts = has_unsaved;
         }
         if let Event::Message(FromVrrp::EtcdFallback(is_needed)) = event {
             self.etcd_fallback_since = is_needed.then(kernel::now);

@@ -2,7 +2,6 @@
 //! it.
 
 use std::fmt::Display;
-use std::io;
 
 use nix::net::if_::if_nametoindex;
 use tracing::{error, warn};
@@ -122,25 +121,14 @@ pub(crate) fn remove_interfaces(
     own_interfaces.changed_settings().unwrap_or(changed)
 }
 
-/// Removes the addresses, routes and rules of the drains of `model`, and restores the sysctls that version 1.1.0 changed
-/// for them. Returns the entries of `changed` that were not restored.
-pub(crate) fn remove_drains(model: &Model, changed: &[ChangedSetting]) -> Vec<ChangedSetting> {
-    let remove = || -> io::Result<Option<Vec<ChangedSetting>>> {
-        KeptVips::default().sweep()?;
-        drain::remove_table(&model.global.firewall)?;
-        let mut own_interfaces = OwnInterfaces::new(changed.to_vec())?;
-        own_interfaces.restore_drain_sysctls();
-        Ok(own_interfaces.changed_settings())
-    };
-
-    if model.instances.iter().any(|instance| instance.drain_connections.is_some()) {
-        match remove() {
-            Ok(Some(remaining)) => return remaining,
-            Ok(None) => {}
-            Err(error) => warn!("cannot end a drain; check `ip rule` and `ip address show dev lo`: {error}"),
-        }
+/// Removes the addresses, routes and rules of the drains of `model`.
+pub(crate) fn remove_drains(model: &Model) {
+    if model.instances.iter().any(|instance| instance.drain_connections.is_some())
+        && let Err(error) =
+            KeptVips::default().sweep().and_then(|()| drain::remove_table(&model.global.firewall))
+    {
+        warn!("cannot end a drain; check `ip rule` and `ip address show dev lo`: {error}");
     }
-    changed.to_vec()
 }
 
 /// Returns the VMAC and ipvlan interfaces that `model` has and `successor` does not.

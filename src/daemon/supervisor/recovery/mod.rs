@@ -3,12 +3,10 @@
 
 mod cleanup;
 mod inventory;
-mod older_release;
 mod predecessor;
 mod state;
 
 pub(super) use cleanup::KernelEntries;
 pub(super) use inventory::Inventory;
-pub(super) use older_release::UnrecordedScripts;
 pub(crate) use predecessor::Predecessor;
 pub(super) use state::Recovery;

@@ -17,7 +17,6 @@ use vrrpd_sys::kernel::{self, ChangedSetting};
 
 use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
-use super::older_release::infer_groups;
 use crate::daemon::ipc::state_file::{Record, Records, last_heartbeat};
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::procfs::Stat;
@@ -67,8 +66,7 @@ impl Predecessor {
                 .then(|| resume_state(instance, record, self.records.replay_state(&key)))
         };
         let resumed: Vec<_> = model.instances.iter().filter_map(resumed).collect();
-        let mut records = self.records.resumed(&resumed);
-        infer_groups(&mut records, model);
+        let records = self.records.resumed(&resumed);
         (resumed, records)
     }
 

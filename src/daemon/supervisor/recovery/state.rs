@@ -206,7 +206,7 @@ impl Recovery {
     pub(crate) fn remove_all(&mut self, models: &[Model]) {
         for model in models {
             KernelEntries::all_of(model).remove();
-            self.settings = remove_drains(model, &self.settings);
+            remove_drains(model);
             self.settings = remove_interfaces(model, None, &self.settings);
         }
         self.states.clear_instances();

@@ -25,7 +25,7 @@ impl KnownInterfaces {
     pub(super) fn new(model: &Model, handover: Option<&UpgradeHandover>) -> Self {
         let mut known = Self { configured: HashSet::new(), seen: VecDeque::new() };
         known.set_configuration(model);
-        known.record(handover.map(UpgradeHandover::known_interfaces).unwrap_or_default());
+        known.record(handover.map(|handover| handover.interfaces.clone()).unwrap_or_default());
         known
     }
 

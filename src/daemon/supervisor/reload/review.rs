@@ -18,14 +18,12 @@ use crate::daemon::supervisor::children::ControlProcess;
 use crate::daemon::supervisor::commands::AdminStore;
 use crate::daemon::supervisor::recovery::Recovery;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
-use crate::daemon::supervisor::upgrade::IgnoredChecks;
 use crate::daemon::workers::checker::{ProcessSettings, try_probes};
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, UnusableConfig};
 
 /// The parts of the running daemon that a review consults.
 pub(crate) struct Running<'a> {
     pub(crate) config: &'a StoredConfig,
-    pub(crate) ignored_checks: &'a IgnoredChecks,
     pub(crate) recovery: &'a Recovery,
     pub(crate) admin: &'a AdminStore,
     pub(crate) control: &'a mut ControlProcess,
@@ -46,7 +44,6 @@ pub(super) fn validate(
         return Err(UnusableConfig::NewErrors(errors));
     }
     config.errors.keep_times(&current.errors);
-    running.ignored_checks.apply(&mut config);
     Ok(config)
 }
 

@@ -25,10 +25,12 @@ use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::exec;
 use crate::daemon::process::pid_paths::PidPaths;
 use crate::daemon::stored;
-use crate::daemon::supervisor::kernel_model::{interface_names, kernel_part};
+use crate::daemon::supervisor::kernel_model::kernel_part;
 
 /// Version of the handover format.
 const FORMAT: u32 = 1;
+/// The oldest version whose running daemon this binary can replace.
+const OLDEST_PREDECESSOR: [u32; 3] = [1, 2, 0];
 /// Name and version of this binary.
 pub(super) const VERSION: &str = ProgramName::Vrrpd.with_version();
 
@@ -50,8 +52,7 @@ pub(crate) struct UpgradeHandover {
     /// The network namespace and the other settings that cannot change while the daemon runs.
     pub(super) place: Place,
     pub(super) pid_files: PidPaths,
-    /// The configuration file that the daemon chose at its start; `None` with `-f`, and from a version that knows only
-    /// the file in `/etc`.
+    /// The configuration file that the daemon chose at its start; `None` with `-f`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) default_file: Option<DefaultFile>,
     /// Number of reloads so far.
@@ -62,10 +63,9 @@ pub(crate) struct UpgradeHandover {
     pub(crate) settings: Vec<ChangedSetting>,
     /// Health checks that were ignored until their first success, and have succeeded.
     pub(crate) proven: Vec<Test>,
-    /// Those of [`Model::formerly_ignored_checks`] that are ignored unless they are in `proven`. `None` from a version
-    /// that ignores all of them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) ignored_checks: Option<Vec<Test>>,
+    /// Always empty. Without this field, 1.2.0 would ignore some failing health checks after a rollback.
+    #[serde(skip_deserializing)]
+    ignored_checks: [Test; 0],
     pub(crate) instances: Vec<SavedInstance>,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
@@ -79,13 +79,13 @@ pub(crate) struct UpgradeHandover {
     /// Interfaces that the configuration may name even if they have been deleted.
     #[serde(default)]
     pub(crate) interfaces: Vec<IfName>,
-    /// Hashes of the running configuration and its errors; `None` from a version that does not record them.
+    /// Hashes of the running configuration and its errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error_baseline: Option<ErrorBaseline>,
-    /// Whether the writer rejects an upgrade that would apply an unsafe edit of a `vrrp_takeover` block, and keeps the
-    /// maintenance of an instance whose key a reload changes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) previews_edits: bool,
+    /// Always true. It tells 1.2.0 that the writer rejects an upgrade that would apply an unsafe edit of a
+    /// `vrrp_takeover` block, and keeps the maintenance of an instance whose key a reload changes.
+    #[serde(default)]
+    previews_edits: bool,
     /// The summary of the edits that the upgrade applies, for its reply.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) plan: String,
@@ -196,12 +196,9 @@ pub(crate) struct CheckerState {
     /// Whether any checker process has filled the IPVS table yet.
     #[serde(rename = "has_served")]
     pub(crate) has_filled_table: bool,
-    /// Whether some virtual servers have yet to report their quorum. It applies only without `resume`.
+    /// The notifications about virtual and real servers.
     #[serde(default)]
-    pub(crate) quorum_pending: bool,
-    /// The notifications about virtual and real servers; `None` from a version that does not record them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) resume: Option<Resume>,
+    pub(crate) resume: Resume,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
     #[serde(rename = "traces")]
     pub(crate) undo: UndoLog,
@@ -223,13 +220,18 @@ pub(crate) enum HandoverError {
     UnknownFormat { version: String, format: u32 },
     #[error("{VERSION} cannot read the state file format of {version}; restart the daemon instead")]
     UnknownStateFile { version: String },
+    #[error(
+        "the running daemon is {version}, and an upgrade without a failover needs at least 1.2.0. Install 1.2.0 and \
+         upgrade to it first, or restart the daemon, which causes a failover on a master"
+    )]
+    TooOld { version: String },
     #[error("a file descriptor from the previous binary is missing: {0}")]
     MissingDescriptor(io::Error),
     #[error(transparent)]
     Close(io::Error),
 }
 
-/// The field of a state change that has its cause with the secrets. Older releases ignore it.
+/// The field of a state change that has its cause with the secrets.
 const FULL_CAUSE: &str = "full_cause";
 /// The field of a state change that marks its cause as the public form. See [`Redacted::restore`].
 const REDACTED: &str = "redacted";
@@ -290,13 +292,13 @@ impl UpgradeHandover {
             || new.global.firewall != old.global.firewall
     }
 
-    /// Returns [`Self::interfaces`], or the interfaces that the configuration names if an older version
-    /// handed over no list.
-    pub(crate) fn known_interfaces(&self) -> Vec<IfName> {
-        if self.interfaces.is_empty() {
-            interface_names(&self.model).cloned().collect()
-        } else {
-            self.interfaces.clone()
+    /// Checks that this binary can replace the version that wrote the handover.
+    pub(crate) fn check_version(&self) -> Result<(), HandoverError> {
+        match version_number(&self.version) {
+            Some(number) if number < OLDEST_PREDECESSOR => {
+                Err(HandoverError::TooOld { version: self.version.clone() })
+            }
+            _ => Ok(()),
         }
     }
 
@@ -323,6 +325,13 @@ impl UpgradeHandover {
         }
         Ok(handover)
     }
+}
+
+/// Returns the major, minor and patch number in a text such as `vrrpd v1.2.0`.
+fn version_number(version: &str) -> Option<[u32; 3]> {
+    let mut numbers = version.strip_prefix("vrrpd v")?.split(['.', '-', '+']);
+    let mut next = || numbers.next()?.parse().ok();
+    Some([next()?, next()?, next()?])
 }
 
 #[cfg(test)]

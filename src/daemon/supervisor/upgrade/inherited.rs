@@ -31,7 +31,6 @@ use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::supervised::KILL_TIMEOUT;
 use crate::daemon::process::{exec, signals};
-use crate::daemon::supervisor::recovery::UnrecordedScripts;
 
 /// The state and the open file descriptors that the previous binary has passed to this one in an upgrade.
 pub(crate) struct InheritedState {
@@ -143,10 +142,8 @@ impl InheritedState {
         };
         let masters: Vec<_> = model.instances.iter().filter_map(master).collect();
         tokio::time::sleep(cutover::delay(kernel::now(), &masters)).await;
-        let older_worker = self.handover.open.worker.filter(|_| !records.has_notifications);
-        let scripts = older_worker.map(|(pid, _)| UnrecordedScripts::find(pid, model)).unwrap_or_default();
         self.kill_vrrp_process().await;
-        scripts.complete(self.records(&states), model)
+        self.records(&states)
     }
 
     fn records(&self, states: &File) -> Records {

@@ -6,16 +6,13 @@
 //! (`rollback`).
 
 mod cutover;
-mod dropped;
 mod handover;
-mod ignored_checks;
 mod inherited;
 mod preflight;
 pub(crate) mod rollback;
 mod state;
 
 pub(super) use handover::{CheckerState, OpenBfd, OpenFifo, OpenFiles, SavedInstance, UpgradeHandover};
-pub(super) use ignored_checks::IgnoredChecks;
 pub(super) use inherited::InheritedBfd;
 pub(crate) use inherited::InheritedState;
 pub(super) use preflight::{NewBinary, PreparedConfig};

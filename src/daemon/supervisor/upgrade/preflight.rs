@@ -4,6 +4,7 @@
 //! handover, the command line and the configuration. It writes two lines of JSON, [`Hello`] and [`CheckResult`], followed by the
 //! serialized configuration. The two sides may be different versions, so this protocol must stay compatible.
 
+use std::collections::HashSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
@@ -20,12 +21,9 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use vrrpd_model::config::Model;
 
-use super::dropped::{self, EndsMaintenance};
 use super::handover::{HandoverError, UpgradeHandover, VERSION};
 use crate::cli::{self, Action, Options, ProgramName};
-use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
-use crate::daemon::process::run_files::RunFile;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, UnusableConfig};
 use crate::daemon::workers::etcd;
 use crate::exit::Exit;
@@ -86,8 +84,6 @@ pub(crate) struct NewBinary {
     pub(super) config: File,
     /// Whether the configuration, as read by the new binary for an upgrade, lacks some of the running instances.
     pub(super) drops_instances: bool,
-    pub(super) supports_rollback_process: bool,
-    pub(crate) resumes_scripts: bool,
 }
 
 /// Why the installed binary has failed the preflight check. `details` is empty, or has its exit status and error output.
@@ -103,6 +99,8 @@ pub(crate) enum PreflightError {
     HelloTimeout(PathBuf),
     #[error("{} is not a vrrpd binary that supports upgrades{details}", .path.display())]
     NoHello { path: PathBuf, details: String },
+    #[error("{version} is too old to take over from this daemon; restart the daemon to run it")]
+    TooOld { version: String },
     #[error("{version} did not finish reading the configuration within {} s", READ_TIMEOUT.as_secs())]
     ResultTimeout { version: String },
     #[error("{version} exited while reading the configuration{details}")]
@@ -137,6 +135,9 @@ pub(super) async fn check(
         }
         Err(_) => return Err(PreflightError::HelloTimeout(path)),
     };
+    if !(dismisses && resumes_scripts) {
+        return Err(PreflightError::TooOld { version });
+    }
     let CheckResult { refusal, drops_instances } = match read_json(&mut stdout, READ_TIMEOUT).await {
         Ok(Some(result)) => result,
         Ok(None) => {
@@ -155,14 +156,7 @@ pub(super) async fn check(
         return Err(PreflightError::Truncated { version });
     }
     let config = exec::memory_file(&bytes).map_err(PreflightError::NoMemory)?;
-    Ok(NewBinary {
-        file,
-        version,
-        config,
-        drops_instances,
-        supports_rollback_process: dismisses,
-        resumes_scripts,
-    })
+    Ok(NewBinary { file, version, config, drops_instances })
 }
 
 fn spawn(
@@ -221,8 +215,6 @@ enum Refusal {
     NoHandover,
     #[error(transparent)]
     Handover(#[from] HandoverError),
-    #[error(transparent)]
-    EndsMaintenance(#[from] EndsMaintenance),
     #[error("it rejects the daemon's command line: {0}")]
     CommandLine(String),
     #[error("the daemon's command line would not start a daemon in that version")]
@@ -234,11 +226,6 @@ enum Refusal {
          first"
     )]
     NewErrors(String),
-    #[error(
-        "the configuration has been edited, and the running version cannot check whether that is safe for its \
-         vrrp_takeover blocks. Undo the edit, upgrade, and then apply it with `vrrpd reload`"
-    )]
-    UncheckedEdit,
 }
 
 /// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
@@ -278,12 +265,13 @@ struct Rehearsal {
 /// configuration.
 fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Rehearsal, Refusal> {
     let handover = UpgradeHandover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
+    handover.check_version()?;
     let options = daemon_options(name, args)?.with_default_file(handover.default_file.unwrap_or_default());
     let prepared = read_config(&options, &handover)?;
 
     let unpacked = prepared.config.model.unpack();
     let model = unpacked.without_servers();
-    let drops_instances = dropped::needs_reload(&handover, model)?;
+    let drops_instances = drops_instances(&handover, model);
 
     // An upgrade must not apply an edit that `vrrpd reload` would reject. Errors that only this version finds in an
     // unchanged configuration do not prevent it.
@@ -292,14 +280,6 @@ fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Resul
         && let Some(added) = errors.added_by_edit(baseline)
     {
         return Err(Refusal::NewErrors(added));
-    }
-
-    let is_edited = match &handover.error_baseline {
-        Some(baseline) => errors.is_edited_since(baseline),
-        None => drops_instances,
-    };
-    if is_edited && !handover.previews_edits && involves_takeovers(&handover, model) {
-        return Err(Refusal::UncheckedEdit);
     }
 
     // The running daemon refuses an upgrade that would lose a lease, but only once it has tried the current files.
@@ -323,7 +303,7 @@ fn daemon_options(name: ProgramName, args: impl IntoIterator<Item = OsString>) -
 
 /// Reads the configuration by the rules of a reload.
 fn read_config(options: &Options, handover: &UpgradeHandover) -> Result<PreparedConfig, Refusal> {
-    let request = ReadRequest::for_reload(options, None, handover.reloads + 1, handover.known_interfaces())
+    let request = ReadRequest::for_reload(options, None, handover.reloads + 1, handover.interfaces.clone())
         .with_known_errors(handover.error_baseline.clone());
     request.wait_for_writers();
     let result = request.read(|| {});
@@ -339,11 +319,8 @@ fn read_config(options: &Options, handover: &UpgradeHandover) -> Result<Prepared
     }
 }
 
-/// Whether the new configuration `model` or the running daemon has a `vrrp_takeover` block.
-fn involves_takeovers(handover: &UpgradeHandover, model: &Model) -> bool {
-    if !model.takeovers.is_empty() {
-        return true;
-    }
-    let state_file = RunFile::beside(&handover.pid_files.worker, "state");
-    Records::read_leftover(state_file.as_ref()).has_takeovers()
+/// Whether `model` lacks some of the running instances.
+fn drops_instances(handover: &UpgradeHandover, model: &Model) -> bool {
+    let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
+    handover.instances.iter().any(|saved| !keys.contains(&saved.instance))
 }

@@ -105,11 +105,6 @@ impl Upgrade {
         !matches!(self.stage, Stage::Idle | Stage::Requested)
     }
 
-    /// Returns false if the next step executes a release that would lose queued notify scripts.
-    pub(crate) fn resumes_scripts(&self) -> bool {
-        !matches!(&self.stage, Stage::Ready(binary) if !binary.resumes_scripts)
-    }
-
     /// Accepts the `vrrpd upgrade` command with this id. No upgrade may be in progress.
     pub(crate) fn request(&mut self, id: u32, connection: Option<OwnedFd>) {
         self.command = Some((id, connection));
@@ -196,12 +191,7 @@ impl Upgrade {
         if let Some(directory) = &self.directory {
             std::env::set_current_dir(directory)?;
         }
-        let file = if binary.supports_rollback_process {
-            rollback::spawn(&mut handover, &mut descriptors, &binary.version)
-        } else {
-            handover.to_file()
-        };
-        let error = match file {
+        let error = match rollback::spawn(&mut handover, &mut descriptors, &binary.version) {
             Ok(file) => exec::execute(handover.open.new_binary, &file),
             Err(error) => error,
         };

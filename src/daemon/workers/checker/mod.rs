@@ -10,7 +10,6 @@ mod forwarding;
 mod lasting_error;
 mod namespace;
 mod notifier;
-mod older_release;
 mod prober;
 mod probes;
 mod probes_only;

@@ -4,11 +4,10 @@ use std::mem::take;
 use std::time::Duration;
 
 use vrrpd_model::config::GlobalDefs;
-use vrrpd_proto::balancer::{Balancer, NotifiedUpdate};
+use vrrpd_proto::balancer::NotifiedUpdate;
 use vrrpd_sys::notify::FifoWriters;
 use vrrpd_sys::script::ScriptPermissions;
 
-use super::older_release;
 use super::scripts::Scripts;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::checker::FromChecker;
@@ -48,14 +47,6 @@ impl Notifier {
         for (path, line) in resume.unwritten() {
             self.fifos.write_to(path, line);
         }
-    }
-
-    /// Like [`Self::resume`], if the previous process has kept no record. `balancer` must have adopted the IPVS table.
-    pub(super) fn resume_unrecorded(&mut self, balancer: &Balancer) {
-        let (mut resume, updates) = (Resume::default(), older_release::unfinished_scripts(balancer));
-        resume.apply(updates.clone());
-        self.updates.extend(updates);
-        self.resume(&resume);
     }
 
     pub(super) fn scripts(&mut self) -> &mut Scripts {

@@ -267,11 +267,8 @@ impl Worker {
         worker.traffic.configure(&model.global.snmp);
         worker.notifier.configure(permissions, &model.global, &fifos);
         drop(model);
-        let is_unrecorded = start.resume.is_none();
-        if let Some(resume) = start.resume {
-            worker.notifier.resume(&resume);
-            worker.balancer.resume(resume.into_notified());
-        }
+        worker.notifier.resume(&start.resume);
+        worker.balancer.resume(start.resume.into_notified());
         if start.continues_checks {
             worker.balancer.continue_checks();
         }
@@ -285,9 +282,6 @@ impl Worker {
         // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
         worker.balancer.confirm_rejections();
         worker.report_applied();
-        if is_unrecorded {
-            worker.notifier.resume_unrecorded(&worker.balancer);
-        }
         // Notifications follow in a second step, after the table is in place.
         worker.handle(Event::Due);
         os::trim_heap();

@@ -17,7 +17,7 @@ use vrrpd_proto::drain::{
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSocket};
-use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, OwnInterfaces, SelectedRoute};
+use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
 /// How long a new master's VIPs wait for its rules. They usually take a few milliseconds.
@@ -129,10 +129,9 @@ impl DrainExecutor {
 
     /// Removes what a previous VRRP process has left of the drains that this one does not continue. The steps of those
     /// that it continues must have been executed.
-    pub(super) fn sweep(&self, interfaces: &mut OwnInterfaces) {
-        match self.kept.sweep() {
-            Ok(()) => interfaces.restore_drain_sysctls(),
-            Err(error) => error!("cannot remove an earlier drain; check `ip rule` and `ip address`: {error}"),
+    pub(super) fn sweep(&self) {
+        if let Err(error) = self.kept.sweep() {
+            error!("cannot remove an earlier drain; check `ip rule` and `ip address`: {error}");
         }
     }
 

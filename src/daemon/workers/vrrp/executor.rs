@@ -501,7 +501,7 @@ impl Executor {
                 }
             }
             Slice::SweepFirewall => self.firewall.sweep(),
-            Slice::SweepDrains => self.drains.sweep(&mut self.own_interfaces),
+            Slice::SweepDrains => self.drains.sweep(),
             Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];
                 let failed = self.addresses.acquire(kernel::now(), owner, addresses);

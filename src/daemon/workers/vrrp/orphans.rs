@@ -131,7 +131,7 @@ pub(super) fn adopt_scripts(scripts: Vec<(InstanceId, SavedScript)>, runner: &mu
 }
 
 /// Searches `candidates` for an agent that is still starting or stopping a service. This is needed if the previous VRRP
-/// process did not save its agent calls, as in the second build of 0.1.0.
+/// process could not write its takeover file.
 fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut u32) -> Option<RunningCall> {
     let mut actions = settings.services().flat_map(|service| [(service, Task::Start), (service, Task::Stop)]);
     actions.find_map(|(service, task)| {
@@ -178,10 +178,7 @@ impl Candidate {
         let (program, arguments) = script::agent_command(service, task);
         let is_call = self.runs(&program) && self.ends_with(&arguments);
         match &service.agent {
-            // The second build of 0.1.0 calls systemctl directly.
-            Agent::Systemd(unit) => {
-                is_call || self.ends_with(&[task.to_string().as_str(), "--quiet", "--", unit])
-            }
+            Agent::Systemd(_) => is_call,
             Agent::Ocf { .. } | Agent::Program(_) => {
                 is_call && self.has(script::SERVICE_VARIABLE, &service.name)
             }

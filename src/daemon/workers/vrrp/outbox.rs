@@ -70,7 +70,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::Settings(_) => 0,
         FromVrrp::ReplayStates(_) => 1,
         FromVrrp::Proven(_) => 2,
-        FromVrrp::Notices(_) | FromVrrp::QueuedScripts(_) | FromVrrp::EtcdFallback(_) => 3,
+        FromVrrp::Notices(_) | FromVrrp::UnsavedScripts(_) | FromVrrp::EtcdFallback(_) => 3,
         FromVrrp::Changes(_) | FromVrrp::InstancesStopped => 4,
         FromVrrp::Rejections(_) => 5,
         FromVrrp::Interfaces(_) => 6,

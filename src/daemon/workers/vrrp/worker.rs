@@ -35,7 +35,7 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, QueuedScripts, Start, ToVrrp, WorkerConfig};
+use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, Start, ToVrrp, WorkerConfig};
 use crate::daemon::process::context::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
@@ -120,8 +120,8 @@ struct Worker {
     is_orphaned: bool,
     /// The supervisor has sent [`ToVrrp::Retire`].
     is_retiring: bool,
-    /// The last [`FromVrrp::QueuedScripts`].
-    queued_scripts: QueuedScripts,
+    /// The last [`FromVrrp::UnsavedScripts`].
+    has_unsaved_scripts: bool,
     /// The last [`FromVrrp::EtcdFallback`].
     needs_etcd_fallback: bool,
     /// When a termination signal takes effect, and its name.
@@ -204,7 +204,7 @@ impl Worker {
             rollback: None,
             is_orphaned: false,
             is_retiring: false,
-            queued_scripts: QueuedScripts::None,
+            has_unsaved_scripts: false,
             needs_etcd_fallback: false,
             delayed_stop: None,
             has_log_backlog: true,
@@ -518,7 +518,7 @@ impl Worker {
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.request_client_probes();
         self.saved.save_scripts(self.executor.notify_scripts());
-        self.report_queued_scripts();
+        self.report_unsaved_scripts();
         self.report_etcd_fallback();
         // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
@@ -537,7 +537,7 @@ impl Worker {
             os::trim_heap();
         }
         if self.is_retiring
-            && self.queued_scripts != QueuedScripts::Unsaved
+            && !self.has_unsaved_scripts
             && !self.has_log_backlog
             && !self.reporter.is_blocked()
             && self.executor.is_settled()
@@ -573,19 +573,13 @@ impl Worker {
         self.reporter.send();
     }
 
-    fn report_queued_scripts(&mut self) {
+    fn report_unsaved_scripts(&mut self) {
         // Only a reload removes records, so the other turns need not search thousands of queues.
-        let may_be_unsaved = self.queued_scripts == QueuedScripts::Unsaved || self.is_reload_complete();
+        let may_be_unsaved = self.has_unsaved_scripts || self.is_reload_complete();
         let scripts = self.executor.notify_scripts();
-        let queued = match scripts.upcoming().next() {
-            None => QueuedScripts::None,
-            Some(_) if may_be_unsaved && scripts.upcoming().any(|id| !self.saved.states().has_record(id)) => {
-                QueuedScripts::Unsaved
-            }
-            Some(_) => QueuedScripts::Saved,
-        };
-        if std::mem::replace(&mut self.queued_scripts, queued) != queued {
-            self.reporter.queue(FromVrrp::QueuedScripts(queued));
+        let has_unsaved = may_be_unsaved && scripts.upcoming().any(|id| !self.saved.states().has_record(id));
+        if std::mem::replace(&mut self.has_unsaved_scripts, has_unsaved) != has_unsaved {
+            self.reporter.queue(FromVrrp::UnsavedScripts(has_unsaved));
         }
     }
 

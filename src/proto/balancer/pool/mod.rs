@@ -500,25 +500,6 @@ impl Pool {
         }
     }
 
-    /// See [`super::Balancer::notify_scripts`].
-    pub(super) fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
-        let quorum = (None, self.has_quorum, self.plan.quorum_up.as_ref(), self.plan.quorum_down.as_ref());
-        let reals = self.reals.iter().map(|Real { plan, is_alive, .. }| {
-            (Some(plan.member.key()), *is_alive, plan.notify_up.as_deref(), plan.notify_down.as_deref())
-        });
-        reals.chain([quorum]).map(|(real, state, up, down)| {
-            [state, !state].map(|is_up| {
-                let command = if is_up { up } else { down }.cloned()?;
-                Some(NotifyScript {
-                    subject: NotifySubject { pool: self.id, real },
-                    is_up,
-                    command,
-                    server: None,
-                })
-            })
-        })
-    }
-
     fn fifo_name(&self) -> String {
         format!("VS {}", self.plan.name)
     }

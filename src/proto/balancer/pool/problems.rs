@@ -205,8 +205,7 @@ impl ProblemView<'_> {
         let cause =
             Redacted::with_detail(format_args!("Health check {name} of {server} {consequence}"), &reason);
         let problem = Problem::with_secrets(Code::CheckDisabled, ObjectKind::Check, name, since, &cause);
-        let remedy = "Repair or remove this check. If `vrrpd -t` reports that it counts from its first run, it is ignored \
-                      only because of an upgrade, and will remove its real server after the next restart of vrrpd.";
+        let remedy = "Repair or remove this check.";
         Some(if status.is_unproven { problem.with_remedy(remedy) } else { problem })
     }
 }

@@ -265,10 +265,7 @@ impl ProblemView<'_> {
             Some(reason) => (check.since(), reason),
             None => (check.starved_since(self.now)?, STARVED.into()),
         };
-        let mut problem = check_disabled(&check.settings().name, since, &reason);
-        if self.engine.tracking.is_ignored_until_restart(check) {
-            problem = problem.with_remedy(COUNTS_AFTER_RESTART);
-        }
+        let problem = check_disabled(&check.settings().name, since, &reason);
         Some(problem.affecting(self.names(self.engine.tracking.check_trackers(index))))
     }
 }
@@ -285,8 +282,6 @@ fn would_preempt(instance: &Instance) -> bool {
         && election.active_master().is_some_and(|master| master.priority < election.priority())
 }
 
-const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next restart of vrrpd. It is ignored only \
-    because it was before the upgrade. After a restart its failures count, and can put this node into FAULT.";
 const STARVED: &str = "it cannot be started because the host is out of processes, memory or file descriptors";
 
 fn check_disabled(name: &str, since: Instant, reason: &Redacted) -> Problem {

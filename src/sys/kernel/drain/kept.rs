@@ -80,8 +80,7 @@ impl KeptVips {
         Ok(())
     }
 
-    /// Removes what earlier processes have added, except for the VIPs that this one keeps. Those of version 1.1.0 stop
-    /// being local addresses.
+    /// Removes what earlier processes have added, except for the VIPs that this one keeps.
     ///
     /// # Errors
     /// The first rejection by the kernel.
@@ -89,6 +88,7 @@ impl KeptVips {
         let mut requests = Requests::new()?;
         for SavedDrain { vip, .. } in loopback::list()? {
             if vip.is_ipv4() && self.contains(vip) {
+                // The process may have been killed between adding the address and removing its route.
                 remove_kernel_route(&mut requests, vip)?;
             } else {
                 loopback::remove(&mut requests, vip)?;

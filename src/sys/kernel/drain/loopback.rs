@@ -2,7 +2,7 @@
 //!
 //! Such an address has no route in the table `local`, so the host neither answers ARP for it nor connects to it. It is
 //! recognized by its attributes, so that a later process finds it, and so that an address of the operator is never changed
-//! or removed. Version 1.1.0 gave its addresses the same attributes, but left their routes, and added IPv6 VIPs too.
+//! or removed.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};

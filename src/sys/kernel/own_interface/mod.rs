@@ -133,11 +133,6 @@ impl OwnInterfaces {
         promote_secondaries::demote(of, &mut self.settings);
     }
 
-    /// Restores the ARP sysctls that a drain of version 1.1.0 has changed. Its VIPs must no longer be local addresses.
-    pub fn restore_drain_sysctls(&mut self) {
-        self.settings.release("drain_connections on lo");
-    }
-
     /// Creates a VMAC or ipvlan interface, or repairs an existing one. An interface with the same parent and MAC
     /// address is adopted under any name. Any other macvlan or ipvlan with the configured name is replaced.
     ///

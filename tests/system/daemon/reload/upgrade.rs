@@ -19,7 +19,7 @@ use crate::harness::script::executable;
 const LIMIT: Duration = Duration::from_secs(10);
 const VERSION: &str = concat!("vrrpd v", env!("CARGO_PKG_VERSION"));
 /// The version of the patched binary. It must have the same length as [`VERSION`].
-const NEXT: &str = "vrrpd v0.1.9";
+const NEXT: &str = "vrrpd v9.9.9";
 
 /// Replaces the node's binary with the output of a shell command, by an atomic rename as package managers do.
 fn install(node: &Node, made_by: &str) {
@@ -30,8 +30,44 @@ fn install(node: &Node, made_by: &str) {
 
 /// Replaces the node's vrrpd binary with a copy whose version string is patched to [`NEXT`].
 fn install_next(node: &Node) {
-    let (now, next) = (env!("CARGO_PKG_VERSION").replace('.', "\\."), NEXT.trim_start_matches("vrrpd v"));
+    install_as_version(node, NEXT);
+}
+
+/// Replaces the node's vrrpd binary with a copy whose version string is patched to `version`.
+fn install_as_version(node: &Node, version: &str) {
+    let (now, next) = (env!("CARGO_PKG_VERSION").replace('.', "\\."), version.trim_start_matches("vrrpd v"));
     install(node, &format!("LC_ALL=C sed 's/{now}/{next}/g' vrrpd"));
+}
+
+#[test]
+fn an_upgrade_from_a_daemon_older_than_1_2_0_is_refused_and_leaves_it_running() {
+    let (lab, vip) = (Lab::new(1), Protocol::V3.vip());
+    let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    wait_for_vip(&lab, &node, Protocol::V3);
+    node.save_binary();
+    install_as_version(&node, "vrrpd v1.1.9");
+    assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+    let worker = node.worker();
+
+    node.restore_binary();
+    let (status, output) = run_command(&node, &["upgrade"]);
+
+    // With a status above 1, the packages would restart the daemon.
+    assert_eq!(status, Some(1), "{output}");
+    assert!(output.contains("Install 1.2.0") && output.contains("v1.1.9 is still running"), "{output}");
+    assert_eq!((node.worker(), node.host().count_removals(vip)), (worker, 0));
+}
+
+#[test]
+fn a_binary_that_would_lose_queued_notify_scripts_is_refused() {
+    let lab = Lab::new(1);
+    let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    node.wait_for_log("Startup complete");
+    executable(node.directory(), "script", r#"echo '{"version":"vrrpd v0.1.0","dismisses":true}'"#);
+    install(&node, "cat script");
+
+    let (status, output) = run_command(&node, &["upgrade"]);
+    assert!(status == Some(1) && output.contains("v0.1.0 is too old to take over"), "{output}");
 }
 
 #[test]

@@ -48,7 +48,6 @@ fn what_earlier_versions_hand_over_can_be_read() {
     assert_eq!(handover.instances.len(), 3);
     assert_eq!(handover.model.instances.len(), 3);
     assert_eq!(handover.model.virtual_servers.len(), 2);
-    assert!(handover.known_interfaces().iter().any(|name| name.as_str() == "eth0"));
     assert_eq!((handover.checker.marks.len(), handover.fifos.len()), (1, 1));
     assert_eq!(handover.changes.len(), 6);
     for recorded in &handover.changes {
@@ -110,4 +109,27 @@ fn an_unknown_format_and_malformed_text_are_rejected() {
     for damaged in ["", "{", "[]", r#"{"form":1,"version":"x"}"#] {
         assert!(UpgradeHandover::read(damaged.as_bytes()).is_err(), "{damaged}");
     }
+}
+
+#[test]
+fn only_a_daemon_of_at_least_1_2_0_can_be_replaced() {
+    let check = |version: &str| {
+        UpgradeHandover { version: format!("vrrpd v{version}"), ..UpgradeHandover::default() }.check_version()
+    };
+    for version in ["0.1.0", "0.9.0", "1.0.0", "1.1.0", "1.1.10-rc.1"] {
+        let refusal = check(version).unwrap_err().to_string();
+        assert!(refusal.contains(version) && refusal.contains("Install 1.2.0"), "{refusal}");
+    }
+    for version in ["1.2.0", "1.2.1", "1.10.0", "2.0.0-rc.1", env!("CARGO_PKG_VERSION")] {
+        assert!(check(version).is_ok(), "{version}");
+    }
+}
+
+/// Without these fields, 1.2.0 treats the writer as 0.1.0 in a rollback.
+#[test]
+fn a_new_handover_has_the_fields_by_which_1_2_0_recognizes_a_current_version() {
+    let written = serde_json::to_value(handover_of(&Model::default())).unwrap();
+    assert_eq!(written["previews_edits"], true);
+    assert_eq!(written["ignored_checks"], serde_json::json!([]));
+    assert!(written["balancing"]["resume"].is_object(), "{written}");
 }
