@@ -7,15 +7,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::unistd::{Gid, Group};
-use vrrpd_control::api::Report;
-use vrrpd_control::client::{self, ClientError, Reply};
+use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 use vrrpd_model::text::visible;
 
 use super::denial::Denial;
 use super::outcome::visible_lines;
 use super::query::describe_unreachable;
-use super::stream::Stream;
 use super::{Outcome, drain_wait, progress};
 use crate::exit::Exit;
 
@@ -25,7 +23,7 @@ const MAX_LISTED_NAMES: usize = 20;
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
 pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Exit {
     let socket = read_socket.with_file_name(COMMAND_SOCKET);
-    let send = || send_to_any_version(&socket, command);
+    let send = || client::send(&socket, command);
     let reply = match command.progress().filter(|_| !json) {
         Some(message) => progress::show_while(&message, read_socket, instances_of(command), send),
         None => send(),
@@ -38,15 +36,12 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
             Outcome { status, ..Outcome::output(text) }
         }
         Ok(reply) => Outcome::failure(reply.value.message),
-        Err(error @ ClientError::Rejected(400, _)) => match command {
-            ControlCommand::Reload { deny_warnings: true, .. } => {
-                too_old("--deny", "run `vrrpd upgrade` first")
-            }
-            ControlCommand::Reload { dry_run: true, .. } => too_old("--dry-run", "run `vrrpd upgrade` first"),
-            ControlCommand::Switchover { to: Some(_), .. } => too_old("--to", "run `vrrpd upgrade` first"),
-            ControlCommand::Upgrade {} => too_old("vrrpd upgrade", "restart it to run the installed binary"),
-            _ => outcome_of(&error, &socket),
-        },
+        // With any other status, the packages would restart the daemon.
+        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
+            Outcome::failure(
+                "the running daemon does not support upgrades; restart it to run the installed binary",
+            )
+        }
         Err(ClientError::Rejected(404, error)) if !instances_of(command).is_empty() => {
             Outcome::error(Exit::Usage, format!("{error}\n{}", describe_valid_names(command, read_socket)))
         }
@@ -59,24 +54,6 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         }
         _ => status,
     }
-}
-
-/// A daemon of version 1.1.0 or older rejects `verify`, and gets the command without it.
-fn send_to_any_version(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, ClientError> {
-    let result = client::send(socket, command);
-    let (Err(ClientError::Rejected(400, _)), Some(unverified)) = (&result, command.without_verification())
-    else {
-        return result;
-    };
-    let reply = client::send(socket, &unverified)?;
-    if reply.value.done {
-        // The command has succeeded, so a failed write is not an error.
-        drop(
-            Stream::Stderr
-                .write(b"Any move is unverified, because the running daemon is too old to verify it\n"),
-        );
-    }
-    Ok(reply)
 }
 
 fn wait_for_drains(names: &[String], json: bool, read_socket: &Path) -> Exit {
@@ -113,10 +90,6 @@ fn describe_valid_names(command: &ControlCommand, read_socket: &Path) -> String 
         text += ", and `--to` names the next master";
     }
     text + "."
-}
-
-fn too_old(feature: &str, remedy: &str) -> Outcome {
-    Outcome::error(Exit::Usage, format!("the running daemon is too old to support `{feature}`; {remedy}"))
 }
 
 fn outcome_of(error: &ClientError, socket: &Path) -> Outcome {

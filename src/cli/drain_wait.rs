@@ -52,9 +52,7 @@ pub(super) fn wait(
                 }
 
                 ending.record(&draining);
-                if let Some(health) = &node.health {
-                    print(&ending.new_script_failures(&health.problems));
-                }
+                print(&ending.new_script_failures(&node.health.problems));
                 last_status = Instant::now();
                 if shows_progress
                     && last_line.is_none_or(|at| at.elapsed() >= interval)

@@ -15,9 +15,7 @@ pub(super) fn parse_seconds(text: &str) -> Result<u32, &'static str> {
 
 /// Parses the argument of `vrrpd wait --timeout`.
 pub(super) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
-    // Earlier releases accepted any floating-point number of seconds, such as `1e3`.
-    let timeout = parse_duration(text).or_else(|| Duration::try_from_secs_f64(text.parse().ok()?).ok());
-    timeout
+    parse_duration(text)
         .filter(|timeout| timeout.as_secs_f64() <= MAX_WAIT_SECONDS)
         .ok_or("expected a duration such as 10s, 500ms or 1m30s, at most 1d")
 }
@@ -40,10 +38,10 @@ mod tests {
 
     #[test]
     fn a_timeout_may_have_a_unit() {
-        for (text, millis) in [("0", 0), ("0.5", 500), ("1e1", 10_000), ("10s", 10_000), ("1d", 86_400_000)] {
+        for (text, millis) in [("0", 0), ("0.5", 500), ("10s", 10_000), ("1d", 86_400_000)] {
             assert_eq!(parse_timeout(text), Ok(Duration::from_millis(millis)), "{text}");
         }
-        for text in ["", "-1", "inf", "NaN", "86401", "25h"] {
+        for text in ["", "-1", "1e1", "inf", "NaN", "86401", "25h"] {
             assert!(parse_timeout(text).is_err(), "{text}");
         }
     }

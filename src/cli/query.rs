@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
-use vrrpd_control::api::{ClusterStatus, ErrorCode, Node, Verdict};
+use vrrpd_control::api::{ClusterStatus, Node, Verdict};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
 
@@ -76,11 +76,6 @@ fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Exit
 fn nodes(socket: &Path, json: bool) -> Exit {
     let reply = match client::nodes(socket) {
         Ok(reply) => reply,
-        Err(ClientError::Rejected(404, error)) if error.code == ErrorCode::UnknownPath => {
-            let message = "the running daemon is too old to support `vrrpd nodes`; run `vrrpd upgrade` to switch to the \
-                           installed binary";
-            return Outcome::error(Exit::Unreachable, message).print_reply();
-        }
         Err(error) => return Outcome::error(Exit::Unreachable, describe(&error, socket)).print_reply(),
     };
     let text = if json { reply.json } else { nodes_text(socket, &reply.value) };
@@ -92,9 +87,8 @@ fn nodes_text(socket: &Path, cluster: &ClusterStatus) -> String {
     let mut own_problems = Vec::new();
     if cluster.verdict == Verdict::Critical
         && let Ok(status) = client::status(socket, &[])
-        && let Some(health) = status.value.health
     {
-        own_problems = health.problems;
+        own_problems = status.value.health.problems;
     }
     text::nodes(cluster, &own_problems, Utc::now(), Stream::Stdout.style())
 }

@@ -21,7 +21,7 @@ pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView>
         let age = SystemTime::from(instance.since.0).elapsed().unwrap_or_default();
         let is_master = instance.state == InstanceState::Master;
         let has_sent = is_master && age > SEND_FAILURE_DELAY + settings.advert_interval.duration();
-        let can_send = (has_sent && status.health.is_some()).then_some(true);
+        let can_send = has_sent.then_some(true);
         views.insert(settings.name.clone(), DaemonView { can_send, is_master, ..DaemonView::default() });
     }
 
@@ -33,7 +33,7 @@ pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView>
                 Some(DaemonVerdict { availability, holder, message: vip.message, remedy: vip.remedy });
         }
     }
-    for problem in status.health.unwrap_or_default().problems {
+    for problem in status.health.problems {
         add_problem(&mut views, problem);
     }
     views

@@ -119,9 +119,8 @@ pub(in crate::cli) enum CommandArgs {
     /// Switch to the installed binary without a failover
     ///
     /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script, but pending edits take effect
-    /// as in a reload and can move a VIP. The exit status is 0 if the new binary is running; 1 if the old one
-    /// continues; and 2 if the running daemon is too old to support upgrades and must be restarted. Only root and the
-    /// daemon's user may run this.
+    /// as in a reload and can move a VIP. The exit status is 0 if the new binary is running, and 1 if the old one
+    /// continues. Only root and the daemon's user may run this.
     Upgrade {
         /// Print JSON
         #[arg(long)]

@@ -14,7 +14,7 @@ pub(super) mod unknown;
 
 use std::ffi::{OsStr, OsString};
 
-use clap::builder::{Resettable, Styles};
+use clap::builder::Styles;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _, ValueEnum};
 
@@ -126,27 +126,11 @@ fn with_examples(command: clap::Command) -> clap::Command {
     command.after_help(format!("{heading}Examples:{heading:#}{lines}"))
 }
 
-/// Adapts the subcommands for a program started as `keepalived`, which must accept every command line that earlier releases
-/// accepted. In those releases, each read-only subcommand ignored the options of the other read-only subcommands.
+/// Hides the subcommands that do not exist under the name `keepalived`.
 fn for_keepalived(command: clap::Command) -> clap::Command {
-    command.mut_subcommands(|subcommand| match subcommand.get_name() {
-        name if !needs_daemon(name) => subcommand.hide(true),
-        "status" => accept_all_options(subcommand).mut_arg("expect", |arg| arg.requires(Resettable::Reset)),
-        name if Query::has_subcommand(name) => accept_all_options(subcommand),
-        _ => subcommand,
+    command.mut_subcommands(|subcommand| {
+        if needs_daemon(subcommand.get_name()) { subcommand } else { subcommand.hide(true) }
     })
-}
-
-/// Adds the options of the other read-only subcommands to `query`, hidden from its help.
-fn accept_all_options(mut query: clap::Command) -> clap::Command {
-    let flags = ["json", "check"].map(|id| Arg::new(id).long(id).action(ArgAction::SetTrue));
-    let options = ["expect", "timeout", "output"].map(|id| Arg::new(id).long(id));
-    for arg in flags.into_iter().chain(options) {
-        if query.get_arguments().all(|own| own.get_id() != arg.get_id()) {
-            query = query.arg(arg.hide(true));
-        }
-    }
-    query
 }
 
 /// Whether `name` is any subcommand.

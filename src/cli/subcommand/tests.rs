@@ -93,7 +93,7 @@ fn under_keepalived_s_name_stray_arguments_are_still_accepted() {
         assert_eq!(invocation.action, Action::Run);
         assert_eq!(invocation.warnings, [format!("Unexpected argument(s): {operand}")]);
     }
-    for line in ["status", "status --expect web=backup", "why web --check --timeout 3", "metrics --json"] {
+    for line in ["status", "status --check --expect web=backup", "why web --json", "metrics"] {
         assert!(matches!(parse_as(Keepalived, line).unwrap().action, Action::Query(_)), "{line}");
     }
 }

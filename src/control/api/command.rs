@@ -15,8 +15,6 @@ pub enum ControlCommand {
     /// Reload the configuration. The reply is sent when it has been applied or rejected.
     Reload {
         /// Apply the configuration even if it has new errors or failing probes.
-        ///
-        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
         /// Only report what the reload would do.
@@ -61,13 +59,9 @@ pub enum ControlCommand {
         #[serde(default)]
         release: bool,
         /// Move the VIP even if the peer's checks seem to be failing or a service fails to stop.
-        ///
-        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
         /// Name or address of the node that must take over. Requires `nodes`.
-        ///
-        /// Omitted when absent, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         to: Option<String>,
         /// Undo an earlier switchover.
@@ -78,8 +72,6 @@ pub enum ControlCommand {
         lasts: Option<u64>,
         /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
         /// `force` overrides it. The command line sets it unless it has `--no-verify`.
-        ///
-        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         verify: bool,
     },
@@ -116,8 +108,6 @@ pub enum ControlCommand {
         force: bool,
         /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
         /// `force` overrides it. The command line sets it unless it has `--no-verify`.
-        ///
-        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         verify: bool,
     },
@@ -131,8 +121,7 @@ const MAX_NAMES: usize = 1000;
 /// Limit on the length of a maintenance reason, in bytes.
 const MAX_REASON_LEN: usize = 1024;
 
-/// Reads a number of seconds and rounds it up. Durations are always sent as integers, because older daemons reject
-/// fractions.
+/// Reads a number of seconds and rounds it up.
 fn whole_seconds<'de, D: Deserializer<'de>, T: From<u32>>(deserializer: D) -> Result<Option<T>, D::Error> {
     let Some(seconds) = Option::<f64>::deserialize(deserializer)? else { return Ok(None) };
     let duration = Duration::try_from_secs_f64(seconds.ceil()).ok();
@@ -202,15 +191,6 @@ impl ControlCommand {
             (false, true) => Err(InvalidCommand::NamesAndAll),
             _ => Ok(self),
         }
-    }
-
-    /// Returns the same command without `verify`, or `None` if that is not set.
-    pub fn without_verification(&self) -> Option<Self> {
-        let mut command = self.clone();
-        let (Self::Switchover { verify, .. } | Self::Maintenance { verify, .. }) = &mut command else {
-            return None;
-        };
-        std::mem::take(verify).then_some(command)
     }
 
     /// Returns a line that says what the command waits for, or `None` if the daemon replies at once.

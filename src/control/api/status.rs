@@ -33,10 +33,7 @@ pub struct Node {
     #[serde(default)]
     pub vips: Vec<VipStatus>,
     /// The verdict and the current problems.
-    ///
-    /// `None` only from a daemon that predates the health model.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub health: Option<Health>,
+    pub health: Health,
     /// Why the status of the instances is unavailable. The reply then has only the fields above, except `vips`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,
@@ -62,7 +59,7 @@ pub struct Node {
 }
 
 /// The reply while the VRRP process does not respond. It reads as a [`Node`] with an `error`. It has no `instances`, so that
-/// a client that predates the health model reads it as an [`ErrorBody`] and does not report OK.
+/// it cannot be mistaken for the status of a node without any.
 #[derive(Debug, Serialize)]
 pub(crate) struct Unavailable {
     schema: u8,
@@ -275,10 +272,7 @@ pub struct InstanceExplanation {
     #[serde(default)]
     pub vips: Vec<VipStatus>,
     /// The problems that affect the instance or the whole node.
-    ///
-    /// `None` only from a daemon that predates the health model.
-    #[serde(default)]
-    pub health: Option<Health>,
+    pub health: Health,
     /// The status of the instance.
     pub instance: Instance,
     /// What the instance tracks.

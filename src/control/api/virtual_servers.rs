@@ -138,10 +138,7 @@ pub struct ServerExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
     /// The problems that affect the virtual server or the whole node.
-    ///
-    /// `None` only from a daemon that predates the health model.
-    #[serde(default)]
-    pub health: Option<Health>,
+    pub health: Health,
     /// The status of the virtual server.
     pub virtual_server: VirtualServer,
     /// Recent state changes of the quorum and the real servers, newest first.

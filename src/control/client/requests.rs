@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
 use crate::api::{
-    self, CheckState, ClusterStatus, ControlCommand, Explanation, Health, Monitors, Node, NodeExplanation,
-    Problem, Report,
+    self, CheckState, ClusterStatus, ControlCommand, Explanation, Health, Monitors, Node, Problem, Report,
 };
 use crate::server::percent_encode;
 
@@ -38,13 +37,9 @@ fn merge(node: &mut Node, other: Node) {
     add_missing(&mut node.virtual_servers, other.virtual_servers, |server| server.name.clone());
     merge_monitors(&mut node.monitors, other.monitors);
 
-    node.health = match (node.health.take(), other.health) {
-        (Some(mut health), Some(other_health)) => {
-            add_missing(&mut health.problems, other_health.problems, Problem::key);
-            Some(Health::new(health.problems))
-        }
-        _ => None,
-    };
+    let mut problems = std::mem::take(&mut node.health.problems);
+    add_missing(&mut problems, other.health.problems, Problem::key);
+    node.health = Health::new(problems);
 }
 
 fn merge_monitors(monitors: &mut Monitors, other: Monitors) {
@@ -71,21 +66,7 @@ fn add_missing<T, K: Hash + Eq>(list: &mut Vec<T>, candidates: Vec<T>, key: impl
 /// else the whole node.
 pub fn why(socket: &Path, name: Option<&str>) -> Result<Reply<Explanation>, ClientError> {
     let path = format!("/v1/why/{}", percent_encode(name.unwrap_or_default()));
-    match get(socket, &path, Duration::ZERO)?.parse() {
-        // Older daemons require a name.
-        Err(ClientError::Rejected(404, _)) if name.is_none() => {
-            let Reply { status, json, value: node } = status(socket, &[])?;
-            match &node.instances[..] {
-                [only] => why(socket, Some(&only.name)),
-                _ => Ok(Reply {
-                    status,
-                    json,
-                    value: Explanation::Node(NodeExplanation { node, changes: Vec::new() }),
-                }),
-            }
-        }
-        result => result,
-    }
+    get(socket, &path, Duration::ZERO)?.parse()
 }
 
 /// Returns the state of all nodes in the `nodes` line, which the daemon polls first.
@@ -113,55 +94,5 @@ pub fn events(socket: &Path, with_health: bool) -> Result<impl Iterator<Item = S
 /// Sends a command to the command socket and waits for its result.
 pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, ClientError> {
     let (path, body) = command.to_request();
-    match post(socket, &path, &body)?.parse() {
-        // A daemon that does not know the field applies every reload as if it were forced.
-        Err(ClientError::Rejected(400, _))
-            if matches!(
-                command,
-                ControlCommand::Reload { force: true, dry_run: false, deny_warnings: false }
-            ) =>
-        {
-            send(socket, &ControlCommand::Reload { force: false, dry_run: false, deny_warnings: false })
-        }
-        result => result,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::{BufRead, BufReader, Write};
-    use std::os::unix::net::UnixListener;
-
-    use super::*;
-
-    #[test]
-    fn an_older_daemon_gets_a_plain_reload_only_in_place_of_a_forced_one() {
-        let directory = tempfile::tempdir().unwrap();
-        let socket = directory.path().join("socket");
-        let listener = UnixListener::bind(&socket).unwrap();
-        std::thread::spawn(move || {
-            for mut stream in listener.incoming().map(Result::unwrap).take(5) {
-                let mut request = Vec::new();
-                BufReader::new(&stream).read_until(b'}', &mut request).unwrap();
-                let (status, body) = if request.ends_with(b"{}") {
-                    (200, r#"{"schema":1,"done":true,"message":"reloaded"}"#)
-                } else {
-                    (400, r#"{"error":{"code":"bad_request","message":"unknown field"}}"#)
-                };
-                write!(stream, "HTTP/1.1 {status} \r\n\r\n{body}").unwrap();
-            }
-        });
-        for (force, dry_run, deny_warnings) in
-            [(false, true, false), (true, true, false), (false, false, true)]
-        {
-            let reply = send(&socket, &ControlCommand::Reload { force, dry_run, deny_warnings });
-            assert!(matches!(reply, Err(ClientError::Rejected(400, _))), "{reply:?}");
-        }
-        assert!(
-            send(&socket, &ControlCommand::Reload { force: true, dry_run: false, deny_warnings: false })
-                .unwrap()
-                .value
-                .done
-        );
-    }
+    post(socket, &path, &body)?.parse()
 }

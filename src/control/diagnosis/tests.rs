@@ -214,7 +214,7 @@ fn stable_reply(pair: &Pair, host: usize) -> String {
     let mut node = pair.cache_with_nodes(host).node(None).unwrap();
     node.version.clear();
     node.monitors = Monitors::default();
-    for problem in &mut node.health.as_mut().unwrap().problems {
+    for problem in &mut node.health.problems {
         problem.since.0 = DateTime::UNIX_EPOCH;
     }
     for instance in &mut node.instances {

@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Returns the source address of a member's adverts. Reports of 0.1.0 lack it, but it is usually the polled address.
+    /// Returns the source address of a member's adverts. If it reports none, that is the polled address.
     pub(super) fn source(&self, member: Member<'_>) -> IpAddr {
         member.report.source.unwrap_or(self.views[member.node].address.ip())
     }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::virtual_server::Protocol;
 
-/// Limit on the ranges, marks and groups with which each missing service is compared, so that the time stays linear.
+/// Limit on the ranges and marks with which each missing service is compared, so that the time stays linear.
 const MAX_BROAD_SERVICES: usize = 64;
 
 /// The virtual servers and group entries that are lost when VIPs move from one node to another, by their address.
@@ -23,7 +23,7 @@ impl MissingServers {
             return None;
         }
 
-        // A range, mark or group that only `to` has may receive the traffic of a service that `to` lacks.
+        // A range or mark that only `to` has may receive the traffic of a service that `to` lacks.
         let mut broad_services = only_in(held, wanted);
         broad_services.retain(|service| service.address().is_none());
         broad_services.truncate(MAX_BROAD_SERVICES);
@@ -56,21 +56,14 @@ struct Service<'a> {
 /// The traffic that a service receives.
 #[derive(Clone, Copy)]
 enum Traffic {
-    Addresses {
-        first: IpAddr,
-        last: IpAddr,
-        port: u16,
-    },
+    Addresses { first: IpAddr, last: IpAddr, port: u16 },
     FirewallMark,
-    /// A group whose entries are not reported, as by 0.1.0.
-    Group,
 }
 
 impl Traffic {
     fn parse(name: &str) -> Option<Self> {
         match name.split_once(' ')? {
             ("fwmark", _) => Some(Self::FirewallMark),
-            ("group", _) => Some(Self::Group),
             (addresses, port) => {
                 let (first, last) = addresses.split_once('-').unwrap_or((addresses, addresses));
                 Some(Self::Addresses {
@@ -84,7 +77,7 @@ impl Traffic {
 }
 
 impl Service<'_> {
-    /// Returns the only address; `None` for a firewall mark, a range or a whole group.
+    /// Returns the only address; `None` for a firewall mark or a range.
     fn address(&self) -> Option<IpAddr> {
         match self.traffic? {
             Traffic::Addresses { first, last, .. } if first == last => Some(first),
@@ -95,7 +88,6 @@ impl Service<'_> {
     /// Whether this service receives the traffic of `other`, or the reports cannot show that it does not.
     fn covers(&self, other: &Self) -> bool {
         match (self.traffic, other.traffic) {
-            (Some(Traffic::Group), _) => true,
             // The number of a mark is local to a node's firewall.
             (Some(Traffic::FirewallMark), Some(Traffic::FirewallMark)) => true,
             (
@@ -124,10 +116,8 @@ impl Service<'_> {
 
 /// Returns the services of `these` that `others` lack.
 fn only_in<'a>(these: &'a [ServerSettings], others: &[ServerSettings]) -> Vec<Service<'a>> {
-    let mut blocks = Names::default();
     let mut services = Names::default();
     for server in others {
-        blocks.insert(server.name(), server.protocol());
         for service in server.services() {
             services.insert(service, server.protocol());
         }
@@ -137,9 +127,7 @@ fn only_in<'a>(these: &'a [ServerSettings], others: &[ServerSettings]) -> Vec<Se
     for server in these {
         let protocol = server.protocol();
         for name in server.services() {
-            // If either node does not report the entries of a group, its name stands for all of them.
-            let has_group = services.contains(server.name(), protocol) || blocks.contains(name, protocol);
-            if !has_group && !services.contains(name, protocol) {
+            if !services.contains(name, protocol) {
                 missing.push(Service { server, name, traffic: Traffic::parse(name) });
             }
         }

@@ -18,7 +18,6 @@ use super::succession::Succession;
 use super::switchover::select;
 use super::topology::{Topology, Unit};
 use super::view::NodeView;
-use crate::api::ClientProbeState;
 
 /// What this node knows about one of its instances beyond its report.
 #[derive(Clone, Debug)]
@@ -226,9 +225,7 @@ impl<'a> OwnMember<'a> {
     }
 
     fn acts_on_master(&self) -> bool {
-        // Version 1.1.0 reports only its services.
-        let acts = |member: Member<'_>| member.report.acts_on_master || !member.report.services.is_empty();
-        acts(self.member) || self.master().is_some_and(acts)
+        self.member.report.acts_on_master || self.master().is_some_and(|master| master.report.acts_on_master)
     }
 
     fn time_to_fail(&self) -> Duration {
@@ -239,8 +236,7 @@ impl<'a> OwnMember<'a> {
             longest = timing.time_to_fail();
         }
         for probe in self.router.members().filter_map(|member| member.report.client_probe.as_ref()) {
-            let reported = probe.fails_after_ms.map(|time| Duration::from_millis(time.into()));
-            longest = longest.max(reported.unwrap_or(ClientProbeTiming::default().time_to_fail()));
+            longest = longest.max(Duration::from_millis(probe.fails_after_ms.unwrap_or_default().into()));
         }
         longest
     }
@@ -310,10 +306,6 @@ impl<'a> OwnMember<'a> {
     }
 
     fn is_answered(&self, observer: Member<'_>, probe: &ClientProbeReport) -> bool {
-        if probe.fails_after_ms.is_none() {
-            // Version 1.1.0 discards its results at the first run after a change of master.
-            return probe.state == ClientProbeState::Passing;
-        }
         let began = probe.answered_at.map(|began| self.cluster.local_time(observer.node, began));
         began.is_some_and(|began| began >= self.member.report.since)
     }

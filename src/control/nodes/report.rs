@@ -124,7 +124,7 @@ pub struct ClientProbeReport {
     /// When the last run began that `master` has answered, by the reporting node's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_at: Option<Timestamp>,
-    /// How long `fall` runs take at most, in milliseconds. Version 1.1.0 reports neither this nor `answered_at`.
+    /// How long `fall` runs take at most, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fails_after_ms: Option<u32>,
 }

@@ -64,7 +64,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         maintenance: words.contains(&"maintenance"),
         abstains: false,
         adverts_blocked: false,
-        source: (!words.contains(&"+0.1.0")).then(|| [192, 0, 2, u8::try_from(number).unwrap()].into()),
+        source: (!words.contains(&"+no_source")).then(|| [192, 0, 2, u8::try_from(number).unwrap()].into()),
         master: words
             .iter()
             .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
@@ -176,8 +176,8 @@ fn the_verdict_combines_reports_and_adverts() {
         ("backup +from2, backup +silence", "no_master CRITICAL "),
         ("backup +from2, master +duplicate", "split_brain CRITICAL "),
         ("fault a, ?", "unknown OK "),
-        ("backup +from2, backup +0.1.0 +waits", "no_master CRITICAL "),
-        ("backup +from9, backup +0.1.0 +waits", "served OK 192.0.2.9"),
+        ("backup +from2, backup +no_source +waits", "no_master CRITICAL "),
+        ("backup +from9, backup +no_source +waits", "served OK 192.0.2.9"),
         // Without `nodes`.
         ("backup +from2", "served OK 192.0.2.2"),
         ("backup +from2 +other_vips", "no_master CRITICAL "),
@@ -976,15 +976,8 @@ fn group_director(number: usize, entries: &str, protocols: &[&str], state: &str)
     report(number, &text, state)
 }
 
-/// Returns `report` without the details of virtual servers that 0.1.0 does not send.
-fn as_older_version(report: &NodeReport) -> Option<NodeReport> {
-    let json = serde_json::to_string(report).unwrap();
-    let json = json.replace("\"entries\"", "\"ignored\"").replace("\"protocol\"", "\"ignored\"");
-    NodeReport::parse(json.as_bytes()).ok()
-}
-
 #[test]
-fn the_protocols_of_a_virtual_server_are_compared_if_both_nodes_report_them() {
+fn the_protocols_of_a_virtual_server_are_compared() {
     let node = |number, protocols, state| group_director(number, "192.0.2.100 53", protocols, state);
     let master = node(1, &["UDP", "TCP"], "master");
     for (protocols, expected, is_drift) in [
@@ -992,9 +985,6 @@ fn the_protocols_of_a_virtual_server_are_compared_if_both_nodes_report_them() {
         (&["TCP", "UDP"], "Verified", false),
     ] {
         let backup = node(2, protocols, "backup");
-        let mixed = views([Some(master.clone()), as_older_version(&backup)]);
-        assert_eq!(before(&mixed, &[], None, false), "Verified");
-        assert!(is_drift || findings(&mixed).is_empty());
         let views = views([Some(master.clone()), Some(backup)]);
         assert!(before(&views, &[], None, false).contains(expected), "{protocols:?}");
         let found = findings(&views).concat();
@@ -1015,7 +1005,7 @@ fn an_address_range_equals_the_list_of_its_addresses() {
 }
 
 #[test]
-fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them() {
+fn the_entries_of_a_virtual_server_group_are_compared() {
     let node = |number, entries, state| group_director(number, entries, &["TCP"], state);
     let master = node(1, "192.0.2.100 82\n192.0.2.100 83", "master");
     for (entries, expected, is_drift) in [
@@ -1025,8 +1015,6 @@ fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them(
         ("192.0.2.100 82\n192.0.2.101-200 83", "lb2 lacks virtual server 192.0.2.100 83 (TCP)\n", true),
     ] {
         let backup = node(2, entries, "backup");
-        let mixed = views([Some(master.clone()), as_older_version(&backup)]);
-        assert_eq!((before(&mixed, &[], None, false).as_str(), findings(&mixed)), ("Verified", Vec::new()));
         let views = views([Some(master.clone()), Some(backup)]);
         assert!(before(&views, &[], None, false).contains(expected), "{entries}");
         assert_eq!(

@@ -21,7 +21,7 @@ pub enum Contact {
     Local(Arc<NodeReport>),
     /// The node answered at the time `at`.
     Seen { report: Arc<NodeReport>, at: Timestamp },
-    /// The node is unreachable, or runs keepalived or an older vrrpd.
+    /// The node is unreachable, or runs keepalived.
     Unknown {
         /// A few words, bounded and escaped, such as `connection refused`.
         reason: String,

@@ -334,7 +334,7 @@ async fn wait(
 
 fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -> bool {
     // A hold that has no effect is no problem, and never ends.
-    let mut problems = node.health.iter().flat_map(|health| &health.problems);
+    let mut problems = node.health.problems.iter();
     let is_held = problems.any(|problem| problem.code.is(Code::SwitchoverHold));
     // In a sync group, one member may have the only client probe.
     let mut verifications = node.vips.iter().map(|vip| &vip.verification);

@@ -65,7 +65,7 @@ impl StateCache {
             node: self.description().node.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             vips,
-            health: Some(health),
+            health,
             error: None,
             config_edited: self.daemon().is_config_edited,
             reload: self.daemon().reload.map(|(at, applied)| Reload { at: self.clock().at(at), applied }),

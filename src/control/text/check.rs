@@ -3,7 +3,6 @@
 use vrrpd_model::text::visible;
 
 use super::format::count;
-use super::legacy;
 use crate::api::{Health, InstanceState, Node, Problem, Verdict};
 
 /// Limit on the problems that the line names.
@@ -17,10 +16,10 @@ const MAX_NAME_LEN: usize = 120;
 
 /// Returns the output line and the exit status. `expected` holds the instance names and states of `--expect`.
 pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
-    let health = legacy::health(node);
+    let health = &node.health;
     let mut parts = unmet_expectations(node, expected);
     let verdict = if parts.is_empty() { health.verdict } else { Verdict::Critical };
-    parts.extend(problems(&health));
+    parts.extend(problems(health));
 
     let (mut summary, mut performance_data) = (Vec::new(), String::new());
     for state in [InstanceState::Master, InstanceState::Backup, InstanceState::Fault] {

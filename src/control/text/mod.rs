@@ -6,7 +6,6 @@ mod check;
 mod drain;
 pub(crate) mod format;
 pub(crate) mod instances;
-mod legacy;
 pub(crate) mod monitors;
 pub(crate) mod nodes;
 pub(crate) mod problems;

@@ -17,7 +17,7 @@ pub(crate) struct StateTones<'a> {
 impl<'a> StateTones<'a> {
     pub(crate) fn of_node(node: &'a Node) -> Self {
         let mut tones = Self::of_verdicts(&node.vips);
-        for problem in node.health.iter().flat_map(|health| &health.problems) {
+        for problem in &node.health.problems {
             for name in &problem.affects {
                 tones.healthy.remove(name.as_str());
             }

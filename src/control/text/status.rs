@@ -4,11 +4,10 @@ use chrono::{DateTime, Utc};
 
 use super::format::paragraphs;
 use super::style::Style;
-use super::{instances, legacy, monitors, problems, services, vips, virtual_servers};
+use super::{instances, monitors, problems, services, vips, virtual_servers};
 use crate::api::Node;
 use crate::diagnosis::{Diagnosis, Evidence};
 
-const TOO_OLD: &str = "The running daemon is too old to report all problems; `vrrpd upgrade` replaces it with the installed binary";
 const EDITED: &str =
     "The configuration has been edited and not loaded; `vrrpd reload --dry-run` shows what would change";
 
@@ -30,7 +29,7 @@ pub fn selection(node: &Node, now: DateTime<Utc>, style: Style) -> String {
 
 /// Formats the verdict, the problems, and which parts of the status are unavailable.
 pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
-    let health = legacy::health(node);
+    let health = &node.health;
     let mut unavailable = String::new();
     if let Some(error) = &node.error {
         unavailable += &style.sentence(&format!("The state of the instances is unknown: {error}"));
@@ -43,12 +42,6 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
         Evidence { vips: &node.vips, problems: &health.problems, instances: &node.instances, findings: &[] };
     let diagnosis = Diagnosis::new(evidence, problems::MAX_CAUSES);
     let verdict = problems::verdict(&node.node, health.verdict, &diagnosis, style);
-    let verdict = match node.health {
-        Some(_) => verdict,
-        // The absence of derived problems does not show that the node is healthy.
-        None if health.problems.is_empty() => style.sentence(&format!("{}: {TOO_OLD}", node.node)),
-        None => verdict + &style.sentence(TOO_OLD),
-    };
     let edited = if node.config_edited { style.sentence(EDITED) } else { String::new() };
 
     // Only the worst verdict precedes the causes, so that the first remedy stays near the top.

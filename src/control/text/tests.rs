@@ -66,30 +66,7 @@ fn views(cache: &StateCache) -> [String; 6] {
 }
 
 fn codes(node: &Node) -> Vec<&str> {
-    node.health.iter().flat_map(|health| &health.problems).map(|problem| problem.code.as_str()).collect()
-}
-
-#[test]
-fn status_does_not_report_ok_for_a_daemon_that_sends_no_health() {
-    let mut node = Node { health: None, ..cache(Vec::new()).node(None).unwrap() };
-    for instance in &mut node.instances {
-        instance.priority = instance.configured_priority;
-    }
-    let text = table(&node, now(), Style::PLAIN);
-    assert!(text.contains("too old") && text.contains("`vrrpd upgrade`") && !text.contains("OK"), "{text}");
-    assert!(check(&node, &[]).0.starts_with("OK"));
-    node.instances[0].state = "fault".to_owned().into();
-    let text = table(&node, now(), Style::PLAIN);
-    assert!(text.contains("CRITICAL, 1 problem") && text.contains("too old"), "{text}");
-}
-
-#[test]
-fn the_check_line_names_an_outage_for_which_the_daemon_lists_no_problem() {
-    let mut node = cache(vec![failed_check("haproxy")]).node(None).unwrap();
-    let expected = check(&node, &[]);
-    node.health.as_mut().unwrap().problems.retain(|problem| problem.code.is(Code::CheckFailed));
-    assert_eq!(check(&node, &[]), expected);
-    assert!(expected.0.starts_with("CRITICAL - master_failing web"), "{expected:?}");
+    node.health.problems.iter().map(|problem| problem.code.as_str()).collect()
 }
 
 #[test]
@@ -130,7 +107,7 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
     let node = cache.node(None).unwrap();
     let check = &node.monitors.checks[0];
     assert_eq!((&*check.detail, &*check.output, check.exit_status), (cause, "", None));
-    assert_eq!(node.health.as_ref().unwrap().problems[1].remedy, "Repair the service.");
+    assert_eq!(node.health.problems[1].remedy, "Repair the service.");
 }
 
 #[test]
@@ -354,37 +331,6 @@ fn an_unresponsive_vrrp_process_is_critical_for_new_clients_and_an_error_for_old
     for view in [line, why, metrics, web::document(&cache, Audience::Trusted, false, now())] {
         assert!(view.contains("process_unresponsive") && view.contains("config_error"), "{view}");
         assert!(!view.contains("MASTER"), "{view}");
-    }
-}
-
-#[test]
-fn check_stays_truthful_against_a_daemon_that_sends_no_health() {
-    let since = "2026-12-18T12:00:00.000Z";
-    let lease = |no_master| json!({ "detail": "x", "since": since, "no_master": no_master });
-    let fence = json!({ "node": "b", "detail": "x", "since": since });
-    let admin = json!({ "since": since, "by": "root", "until": null, "until_boot": false });
-    for (field, value, expected) in [
-        ("priority", json!(150), 0),
-        ("priority", json!(90), 1),
-        ("state", json!("fault"), 2),
-        ("maintenance", admin.clone(), 1),
-        ("hold", admin, 1),
-        ("conflicts", json!([{ "kind": "second_master", "with": "b", "since": since, "detail": "x" }]), 2),
-        ("lacks_lease", lease(false), 0),
-        ("lacks_lease", lease(true), 1),
-        ("store_fault", lease(false), 1),
-        ("store_fault", lease(true), 2),
-        ("fence_fault", fence.clone(), 1),
-        ("waits_for_fence", fence, 2),
-        ("reload", json!({ "at": since, "applied": false }), 1),
-        ("balancing_fault", json!("no ip_vs"), 2),
-    ] {
-        let mut old =
-            serde_json::to_value(Node { health: None, ..cache(Vec::new()).node(None).unwrap() }).unwrap();
-        let is_of_node = matches!(field, "reload" | "balancing_fault");
-        (if is_of_node { &mut old } else { &mut old["instances"][0] })[field] = value;
-        let (line, status) = check(&serde_json::from_value(old).unwrap(), &[]);
-        assert_eq!(status, expected, "{field}: {line}");
     }
 }
 

@@ -39,7 +39,7 @@ impl Watch {
         }
         if let Ok(node) = serde_json::from_str::<Node>(line) {
             let node = self.select(node);
-            self.problems = node.health.as_ref().map(|health| health.problems.clone()).unwrap_or_default();
+            self.problems.clone_from(&node.health.problems);
             return Some(if self.json {
                 json_line(&node)
             } else {
@@ -71,9 +71,7 @@ impl Watch {
 
         node.virtual_servers.retain(|server| self.is_selected(&server.name));
         node.vips.retain(|vip| self.instances.contains(&vip.name));
-        if let Some(health) = node.health.take() {
-            node.health = Some(self.select_problems(health));
-        }
+        node.health = self.select_problems(node.health);
         node
     }
 

@@ -11,7 +11,7 @@ use super::drain::describe_drain;
 use super::format::{cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
-use super::{admin, changes, legacy, monitors, problems, services, status, vips, virtual_servers};
+use super::{admin, changes, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
     BfdProblem, Change, EndedOutage, Explanation, Health, Instance, InstanceExplanation, InstanceState,
     NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
@@ -32,13 +32,13 @@ pub fn explanation(explanation: &Explanation, now: DateTime<Utc>, style: Style) 
 
 fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> String {
     let InstanceExplanation { instance, changes, .. } = why;
-    let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::instance_problems(instance)));
+    let health = &why.health;
     let instances = slice::from_ref(instance);
     let evidence = Evidence { vips: &why.vips, problems: &health.problems, instances, findings: &[] };
     let diagnosis = Diagnosis::new(evidence, problems::MAX_CAUSES);
 
-    let mut lines = vec![instance_state(instance, changes, &health)];
-    if !instance.faults.is_empty() && !has_local_failure(instance, &health) {
+    let mut lines = vec![instance_state(instance, changes, health)];
+    if !instance.faults.is_empty() && !has_local_failure(instance, health) {
         lines.push(format!("{} cannot become MASTER: {}", instance.name, instance.faults.join(", ")));
     }
     lines.extend(instance_details(instance));
@@ -57,7 +57,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
 
 fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
     let server = &why.virtual_server;
-    let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::server_problems(server)));
+    let health = &why.health;
     let mut lines = vec![server_state(server)];
     if let Some(sorry) = server.sorry_server.as_ref().filter(|sorry| sorry.used) {
         lines.push(format!("The sorry server {} receives all traffic", sorry.address));
@@ -74,9 +74,9 @@ fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
 
 fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>, style: Style) -> String {
     let mut lines = Vec::new();
-    let health = legacy::health(node);
+    let health = &node.health;
     for instance in node.instances.iter().take(MAX_EXPLAINED) {
-        lines.push(instance_state(instance, changes, &health));
+        lines.push(instance_state(instance, changes, health));
     }
     lines.extend(node.virtual_servers.iter().take(MAX_EXPLAINED).map(server_state));
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {

@@ -48,10 +48,10 @@ pub(crate) fn document(
     let mut out = Html::default();
     let name = &cache.description().node;
     let mut node = audience.view(cache.node(None).ok().filter(|_| is_responding));
-    let health = node
-        .as_mut()
-        .and_then(|node| node.health.take())
-        .unwrap_or_else(|| audience.view(cache.unavailable()).health);
+    let health = match &mut node {
+        Some(node) => std::mem::take(&mut node.health),
+        None => audience.view(cache.unavailable()).health,
+    };
 
     let cluster = if node.is_some() { cache.cluster() } else { None };
     let findings = cluster.as_deref().map(nodes::listed_findings).unwrap_or_default();

@@ -20,7 +20,7 @@ pub struct ServerSettings {
     name: String,
     /// A hash of the real servers' addresses and ports, of which there can be too many to send.
     real_servers: u64,
-    /// The sorted entries of its `virtual_server_group`. Empty without one, and from a version that does not report them.
+    /// The sorted entries of its `virtual_server_group`. Empty without one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     entries: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -60,7 +60,7 @@ impl ServerSettings {
         &self.name
     }
 
-    /// Returns the protocol; `None` for firewall marks, and from a version that does not report it.
+    /// Returns the protocol; `None` for firewall marks.
     pub fn protocol(&self) -> Option<Protocol> {
         self.protocol
     }
@@ -77,9 +77,8 @@ impl ServerSettings {
 
     /// Names what differs between two nodes' virtual servers of one name, of which there is one for each protocol.
     pub(super) fn difference(ours: &[&Self], theirs: &[&Self]) -> Option<&'static str> {
-        let has_protocols = ours.iter().chain(theirs).all(|server| server.protocol.is_some());
-        let our_hashes = hashes_by_protocol(ours, has_protocols);
-        let their_hashes = hashes_by_protocol(theirs, has_protocols);
+        let our_hashes = hashes_by_protocol(ours);
+        let their_hashes = hashes_by_protocol(theirs);
         if !our_hashes.keys().eq(their_hashes.keys()) {
             return Some("protocols");
         }
@@ -87,23 +86,18 @@ impl ServerSettings {
             return Some("real servers");
         }
 
-        let has_entries = ours.iter().chain(theirs).all(|server| !server.entries.is_empty());
-        if has_entries && ours.first()?.entries != theirs.first()?.entries {
+        if ours.first()?.entries != theirs.first()?.entries {
             return Some("`virtual_server_group` entries");
         }
         None
     }
 }
 
-/// Groups the hashes of the real servers by protocol. Without `has_protocols`, all hashes are listed under `None`.
-fn hashes_by_protocol(
-    servers: &[&ServerSettings],
-    has_protocols: bool,
-) -> BTreeMap<Option<Protocol>, BTreeSet<u64>> {
+/// Groups the hashes of the real servers by protocol.
+fn hashes_by_protocol(servers: &[&ServerSettings]) -> BTreeMap<Option<Protocol>, BTreeSet<u64>> {
     let mut hashes: BTreeMap<_, BTreeSet<u64>> = BTreeMap::new();
     for server in servers {
-        let protocol = if has_protocols { server.protocol } else { None };
-        hashes.entry(protocol).or_default().insert(server.real_servers);
+        hashes.entry(server.protocol).or_default().insert(server.real_servers);
     }
     hashes
 }

@@ -2,10 +2,11 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_proto::balancer::{Cause, LastResult, ServerState};
+use vrrpd_proto::health::{Code, ObjectKind};
 use vrrpd_proto::vrrp::State;
 
 use super::*;
-use crate::api::{Health, Monitors, Node, SCHEMA};
+use crate::api::{Health, Monitors, Node, Problem, SCHEMA};
 use crate::nodes::InstanceReport;
 use crate::state::StateCache;
 use crate::test_support::{at, cache_for, explain, instance_status};
@@ -70,7 +71,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         node: "node1".to_owned(),
         version: "0".to_owned(),
         vips: Vec::new(),
-        health: None,
+        health: Health::default(),
         error: None,
         reload: None,
         config_edited: false,
@@ -97,7 +98,7 @@ fn the_table_shows_real_servers_and_check_results() {
         server("fwmark:3", false),
         real("10.0.0.7:0", false, "no answer \x1b[2J"),
     ]);
-    insta::assert_snapshot!(text::table(&Node { health: Some(Health::default()), ..node(&servers, None) }, now(), text::Style::PLAIN), @r"
+    insta::assert_snapshot!(text::table(&node(&servers, None), now(), text::Style::PLAIN), @r"
     node1: OK, no problems
 
     VIRTUAL SERVER     STATE  SINCE     WEIGHT
@@ -132,22 +133,19 @@ fn names_match_in_any_notation() {
 }
 
 #[test]
-fn the_check_line_lists_lost_quorum_first_and_stays_short() {
-    let check = |items| text::check(&node(&servers(items), None), &[]);
-    let fine = check(vec![server("fwmark:3", true), real("10.0.0.5:80", true, "")]);
-    assert_eq!(
-        fine,
-        ("OK - 1 virtual server | master=0 backup=0 fault=0 real_up=1 real_down=0\n".to_owned(), 0)
-    );
+fn the_check_line_counts_real_servers_lists_lost_quorum_first_and_stays_short() {
     let dead = |id| real(&format!("10.0.0.{id}:80"), false, "refused");
-    let (line, status) = check(vec![server("fwmark:3", true), dead(5), real("10.0.0.6:80", true, "")]);
-    assert_eq!(status, 1);
-    assert!(
-        line.starts_with("WARNING - real_server_down 10.0.0.5:80: 10.0.0.5:80 of fwmark:3 is down |"),
-        "{line}"
-    );
-    let all = std::iter::once(server("fwmark:3", false)).chain((1..200).map(dead)).collect();
-    let (line, status) = check(all);
+    let items = vec![server("fwmark:3", true), dead(5), real("10.0.0.6:80", true, "")];
+    let mut node = node(&servers(items), None);
+    assert!(text::check(&node, &[]).0.ends_with("| master=0 backup=0 fault=0 real_up=1 real_down=1\n"));
+
+    let problem = |code, kind, name: &str| Problem::new(code, kind, name, CLOCK.at(at(1)), "down".to_owned());
+    let down = |id| problem(Code::RealServerDown, ObjectKind::RealServer, &format!("10.0.0.{id}:80"));
+    let mut problems: Vec<Problem> = (1..200).map(down).collect();
+    problems.push(problem(Code::QuorumLost, ObjectKind::VirtualServer, "fwmark:3"));
+    node.health = Health::new(problems);
+
+    let (line, status) = text::check(&node, &[]);
     assert_eq!(status, 2);
     assert!(line.starts_with("CRITICAL - quorum_lost fwmark:3: "), "{line}");
     assert!(line.contains("; 170 more |") && line.len() < 1500, "{line}");
@@ -208,7 +206,7 @@ fn an_interrupted_poll_is_not_mixed_with_the_next() {
 }
 
 #[test]
-fn entries_missing_from_the_ipvs_table_are_warnings() {
+fn entries_missing_from_the_ipvs_table_are_not_shown_as_up() {
     let (StatusItem::Server(up), StatusItem::Real(passing)) =
         (server("fwmark:3", true), real("10.0.0.5:80", true, ""))
     else {
@@ -217,14 +215,13 @@ fn entries_missing_from_the_ipvs_table_are_warnings() {
     let rejected =
         ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
     let without_service = node(&servers(vec![StatusItem::Server(rejected)]), None);
-    let (line, status) = text::check(&without_service, &[]);
-    assert!(status == 1 && line.contains("ipvs_rejected fwmark:3: no scheduler"), "{line}");
+    assert_eq!(without_service.virtual_servers[0].ipvs_error.as_deref(), Some("no scheduler"));
     assert_eq!(without_service.virtual_servers[0].state.as_str(), "down");
 
     let missing = RealStatus { is_missing: true, weight: None, ..passing };
     let without_real = node(&servers(vec![StatusItem::Server(up), StatusItem::Real(missing)]), None);
-    let (line, status) = text::check(&without_real, &[]);
-    assert!(status == 1 && line.contains("10.0.0.5:80 of fwmark:3 is missing"), "{line}");
+    assert_eq!(without_real.virtual_servers[0].real_servers[0].state.as_str(), "missing");
+    assert!(text::check(&without_real, &[]).0.ends_with("real_up=0 real_down=1\n"));
 }
 
 #[test]

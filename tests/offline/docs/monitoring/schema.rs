@@ -97,7 +97,7 @@ impl Schema {
         let mut text = self.describe(&field.ty);
         if is_optional {
             text += ", optional";
-        } else if kind == "Option" && !is_only_null_in_old_replies(field) {
+        } else if kind == "Option" {
             text += " or null";
         }
         let meaning = summary(&field.attrs);
@@ -151,11 +151,6 @@ fn serialized(fields: &Fields) -> impl Iterator<Item = &Field> {
 
 fn json_name(field: &Field) -> String {
     options(&field.attrs).remove("rename").unwrap_or_else(|| field.ident.as_ref().unwrap().to_string())
-}
-
-/// Whether a field is an `Option` only so that the replies of older daemons can be read.
-fn is_only_null_in_old_replies(field: &Field) -> bool {
-    doc_lines(&field.attrs).any(|line| line.starts_with("`None` only from a daemon that predates"))
 }
 
 /// Iterates over the variants of an externally tagged enum, each with its name in JSON.

@@ -39,8 +39,6 @@ pub(crate) enum RequestError {
     WrongFormat(&'static str),
     #[error("not vrrpd: HTTP status {0}")]
     ForeignStatus(u16),
-    #[error("an older vrrpd without /v1/node: HTTP status 404")]
-    OlderVersion,
     #[error("vrrpd is busy or its VRRP process does not respond: HTTP status {0}")]
     Unavailable(u16),
     #[error("garbled reply: {}", visible_within(&.0.to_string(), MAX_ERROR_LEN))]
@@ -88,7 +86,6 @@ pub(crate) fn parse(reply: &[u8]) -> Result<NodeReport, RequestError> {
     let (status, body) = parse_http_response(reply).ok_or(RequestError::WrongFormat("HTTP"))?;
     if status != 200 {
         return Err(match serde_json::from_slice::<ErrorBody>(body) {
-            Ok(_) if status == 404 => RequestError::OlderVersion,
             Ok(_) => RequestError::Unavailable(status),
             Err(_) => RequestError::ForeignStatus(status),
         });
@@ -111,7 +108,6 @@ mod tests {
         let error = r#"{"schema":1,"error":{"code":"x","message":"y"}}"#;
         let quoted = format!("{{\"schema\":\"\u{202e}{}\"}}", "x".repeat(10_000));
         for (status, body, expected) in [
-            (404, error, "an older vrrpd"),
             (503, error, "vrrpd is busy"),
             (404, "<html>", "not vrrpd: HTTP status 404"),
             (200, "", "not vrrpd: the reply is not a JSON object"),
