@@ -92,6 +92,11 @@ impl<'m> Dialogue<'m> {
         }
     }
 
+    /// Whether the next reply is the one to the mail's text, which the server may deliver even if no reply arrives.
+    pub(super) fn awaits_confirmation(&self) -> bool {
+        self.step == Step::Body
+    }
+
     /// The recipients for the next delivery attempt. `taken` is whether the SMTP server accepted the mail in
     /// this attempt.
     pub(super) fn left_over(self, taken: bool) -> Vec<String> {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config as model;
 
 use super::Alert;
+use super::send::{Relay, Timeouts};
 
 /// The settings that are the same for all email alerts of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,10 +44,10 @@ impl Envelope {
         }
     }
 
-    /// The SMTP server and the timeout for each step; `None` if no server or no recipient is configured.
-    pub(super) fn relay(&self) -> Option<(&model::MailServer, std::time::Duration)> {
-        let server = self.settings.server.as_ref().filter(|_| !self.settings.recipients.is_empty())?;
-        Some((server, self.settings.timeout))
+    /// The SMTP server and its timeouts; `None` if no server or no recipient is configured.
+    pub(super) fn relay(&self) -> Option<Relay> {
+        let server = self.settings.server.clone().filter(|_| !self.settings.recipients.is_empty())?;
+        Some(Relay { server, timeouts: Timeouts::new(self.settings.timeout) })
     }
 
     pub(super) fn mail(&self, alert: &Alert, at: DateTime<Local>) -> Mail {

@@ -1,19 +1,20 @@
-//! The queue of email alerts. They are sent in order, one at a time, and retried until they are accepted or
-//! too old.
+//! The queue of email alerts. They are sent in order, and retried until they are accepted or too old. Later alerts
+//! overtake one that the server is slow to accept.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Local;
-use tokio::sync::{mpsc, watch};
-use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::config::MailServer;
 use vrrpd_model::units::{self, Backoff, LogLimit};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
 use super::envelope::Mail;
-use super::send::send;
+use super::send::{Relay, SendError, send};
 use super::{Alert, Envelope};
 use crate::kernel;
 
@@ -22,6 +23,7 @@ use crate::kernel;
 pub struct Mailer {
     envelope: Envelope,
     queue: mpsc::Sender<Waiting>,
+    relay: watch::Sender<Option<Relay>>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
     /// The problem of the last attempt to send a mail, if that has failed.
@@ -34,8 +36,6 @@ pub struct Mailer {
 #[derive(Debug)]
 struct Waiting {
     mail: Mail,
-    server: MailServer,
-    step_timeout: Duration,
     since: Instant,
 }
 
@@ -46,17 +46,30 @@ impl Mailer {
     const FULL_LOG_INTERVAL: Duration = Duration::from_secs(60);
     /// How long the delivery of one alert is retried.
     const MAX_AGE: Duration = Duration::from_secs(3600);
+    /// How long an alert may keep the next one waiting, once the server has responded. While the server is unavailable,
+    /// no alert could be sent, and all keep their order.
+    const TURN: Duration = Duration::from_secs(10);
+    /// Replaces [`Self::TURN`] at shutdown, so that the last alerts are sent within [`Self::STOP_TIMEOUT`].
+    const TURN_AT_STOP: Duration = Duration::from_secs(1);
+    /// Maximum number of alerts whose delivery continues after their turn.
+    const MAX_OVERTAKEN: usize = 64;
     /// How long the shutdown waits for queued alerts, including those about the shutdown.
     pub const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
     /// Starts the task that sends email alerts. It runs on the current tokio runtime until [`Self::finish`].
     pub fn start(envelope: Envelope) -> Self {
+        Self::start_with_turn(envelope, Self::TURN)
+    }
+
+    fn start_with_turn(envelope: Envelope, turn: Duration) -> Self {
         let (queue, waiting) = mpsc::channel(Self::MAX_WAITING);
+        let (relay, relays) = watch::channel(envelope.relay());
         let (stopping, stops) = watch::channel(false);
         let failure = watch::Sender::new(None);
-        let task = tokio::spawn(deliver_all(waiting, stops, failure.clone()));
+        let task =
+            tokio::spawn(deliver_all(waiting, Courier { relays, stops, failure: failure.clone() }, turn));
         let (full, started) = (LogLimit::new(Self::FULL_LOG_INTERVAL), Instant::now());
-        Self { envelope, queue, stopping, task, failure, full, started }
+        Self { envelope, queue, relay, stopping, task, failure, full, started }
     }
 
     /// Returns the health problem if the last attempt to send a mail since the last reload has failed.
@@ -64,17 +77,20 @@ impl Mailer {
         self.failure.borrow().clone()
     }
 
-    /// Applies new SMTP settings to later alerts. Queued alerts keep the old settings.
+    /// Applies new SMTP settings. Queued alerts keep their text and recipients, but go to the new server.
     pub fn reload(&mut self, envelope: Envelope) {
+        if envelope.relay() != self.envelope.relay() {
+            self.relay.send_replace(envelope.relay());
+        }
         self.envelope = envelope;
         self.failure.send_replace(None);
     }
 
     /// Queues an alert. Does nothing if no server or no recipient is configured.
     pub fn alert(&mut self, alert: &Alert) {
-        let Some((server, step_timeout)) = self.envelope.relay() else { return };
+        let Some(Relay { server, .. }) = self.envelope.relay() else { return };
         let mail = self.envelope.mail(alert, Local::now());
-        let waiting = Waiting { mail, server: server.clone(), step_timeout, since: Instant::now() };
+        let waiting = Waiting { mail, since: Instant::now() };
         if self.queue.try_send(waiting).is_err()
             && let Some(left_out) = self.full.admit(units::Instant::ZERO + self.started.elapsed(), &())
         {
@@ -98,58 +114,106 @@ impl Mailer {
     }
 }
 
-async fn deliver_all(
-    mut queue: mpsc::Receiver<Waiting>,
-    mut stops: watch::Receiver<bool>,
-    failure: watch::Sender<Option<Problem>>,
-) {
+async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, courier: Courier, turn: Duration) {
+    let mut overtaken = JoinSet::new();
     while let Some(waiting) = queue.recv().await {
-        if !deliver(waiting, &mut stops, &failure).await {
-            break;
+        while overtaken.try_join_next().is_some() {}
+
+        let progress = Arc::new(Notify::new());
+        let mut delivery = Box::pin(courier.clone().deliver(waiting, Arc::clone(&progress)));
+        tokio::select! {
+            continues = &mut delivery => if !continues { break },
+            () = end_of_turn(turn, &progress, courier.stops.clone(), &mut overtaken) => {
+                overtaken.spawn(delivery);
+            }
         }
     }
+
     if !queue.is_empty() {
         warn!("{} more SMTP alerts dropped at shutdown", queue.len());
     }
+    while overtaken.join_next().await.is_some() {}
 }
 
-/// Retries one email alert until it is accepted or abandoned. Returns whether to continue with the next
-/// alert.
-async fn deliver(
-    waiting: Waiting,
-    stops: &mut watch::Receiver<bool>,
-    failure: &watch::Sender<Option<Problem>>,
-) -> bool {
-    let Waiting { mut mail, server, step_timeout, since } = waiting;
-    let mut backoff = Backoff::RETRY;
-    loop {
-        let error = match send(&server, step_timeout, &mut mail).await {
-            Ok(()) => {
+/// Waits until the next alert may overtake the one that reports its `progress`.
+async fn end_of_turn(
+    turn: Duration,
+    progress: &Notify,
+    mut stops: watch::Receiver<bool>,
+    overtaken: &mut JoinSet<bool>,
+) {
+    progress.notified().await;
+
+    let is_stopping = timeout(turn, stops.wait_for(|stops| *stops)).await.is_ok();
+    if is_stopping {
+        sleep(Mailer::TURN_AT_STOP).await;
+    }
+
+    if overtaken.len() >= Mailer::MAX_OVERTAKEN {
+        overtaken.join_next().await;
+    }
+}
+
+/// What the delivery of an alert shares with the [`Mailer`].
+#[derive(Clone)]
+struct Courier {
+    relays: watch::Receiver<Option<Relay>>,
+    stops: watch::Receiver<bool>,
+    failure: watch::Sender<Option<Problem>>,
+}
+
+impl Courier {
+    /// Retries one email alert until it is accepted or abandoned. Notifies `progress` when the server responds. Returns
+    /// whether to continue with the next alert.
+    async fn deliver(mut self, Waiting { mut mail, since }: Waiting, progress: Arc<Notify>) -> bool {
+        let mut backoff = Backoff::RETRY;
+        loop {
+            let Some(relay) = self.relays.borrow_and_update().clone() else {
+                warn!("SMTP alert dropped: a reload has removed the mail server or all recipients");
+                return true;
+            };
+            let Err(error) = send(&relay, &mut mail, || progress.notify_one()).await else {
                 info!("SMTP alert successfully sent.");
-                failure.send_replace(None);
+                self.failure.send_replace(None);
+                return true;
+            };
+            self.record_failure(&relay.server, &error);
+
+            let (host, port, stopping) = (&relay.server.host, relay.server.port, *self.stops.borrow());
+            if !error.is_temporary() {
+                warn!("SMTP alert dropped: mail server [{host}]:{port} rejected it: {error}");
                 return true;
             }
-            Err(error) => error,
-        };
-        let (host, port, stopping) = (&server.host, server.port, *stops.borrow());
-        failure.send_modify(|failure| {
+            if mail.recipients.is_empty() {
+                warn!("SMTP alert may be lost at mail server [{host}]:{port}: {error}");
+                return true;
+            }
+            if stopping || since.elapsed() > Mailer::MAX_AGE {
+                warn!("SMTP alert dropped: cannot deliver it to [{host}]:{port}: {error}");
+                return !stopping;
+            }
+            if backoff.is_fresh() {
+                warn!("SMTP alert delayed, retrying: cannot deliver it to [{host}]:{port}: {error}");
+            }
+            self.pause(backoff.next_pause()).await;
+        }
+    }
+
+    fn record_failure(&self, MailServer { host, port }: &MailServer, error: &SendError) {
+        self.failure.send_modify(|failure| {
             let since = failure.as_ref().map_or_else(kernel::now, Problem::since);
             let cause = format_args!("Cannot deliver an alert mail to [{host}]:{port}: {error}");
             *failure = Some(Problem::new(Code::MailFailed, ObjectKind::Node, host, since, cause));
         });
-        if !error.is_temporary() {
-            warn!("SMTP alert dropped: mail server [{host}]:{port} rejected it: {error}");
-            return true;
+    }
+
+    /// Waits before the next attempt. Another server or the shutdown ends the pause early.
+    async fn pause(&mut self, length: Duration) {
+        tokio::select! {
+            () = sleep(length) => {}
+            _ = self.relays.changed() => {}
+            _ = self.stops.wait_for(|stops| *stops) => {}
         }
-        if stopping || since.elapsed() > Mailer::MAX_AGE {
-            warn!("SMTP alert dropped: cannot deliver it to [{host}]:{port}: {error}");
-            return !stopping;
-        }
-        if backoff.is_fresh() {
-            warn!("SMTP alert delayed, retrying: cannot deliver it to [{host}]:{port}: {error}");
-        }
-        // The shutdown ends the pause early, and so does dropping the mailer.
-        drop(timeout(backoff.next_pause(), stops.wait_for(|stops| *stops)).await);
     }
 }
 

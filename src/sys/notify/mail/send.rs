@@ -20,6 +20,29 @@ use super::envelope::Mail;
 const MAX_LINE: u64 = 4096;
 /// Maximum number of lines in one SMTP reply.
 const MAX_LINES: usize = 128;
+/// Time that the server gets to confirm the end of a mail's text (RFC 5321 §4.5.3.2.6).
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// An SMTP server, and how long to wait for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Relay {
+    pub(super) server: MailServer,
+    pub(super) timeouts: Timeouts,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Timeouts {
+    /// For connecting, for sending a command, and for each reply except the confirmation.
+    pub(super) step: Duration,
+    /// For the reply to the mail's text, which a server may first scan.
+    pub(super) confirmation: Duration,
+}
+
+impl Timeouts {
+    pub(super) fn new(step: Duration) -> Self {
+        Self { step, confirmation: step.max(CONFIRMATION_TIMEOUT) }
+    }
+}
 
 /// Why a mail was not accepted.
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +53,9 @@ pub(super) enum SendError {
     /// Connecting to the SMTP server, sending a command or reading a reply timed out.
     #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
+    /// The server has the whole mail and may deliver it, but has not replied.
+    #[error("the mail was sent, but not confirmed within {} s", .0.as_secs())]
+    Unconfirmed(Duration),
     #[error("{0}")]
     Rejected(#[from] UnexpectedReply),
 }
@@ -38,7 +64,7 @@ impl SendError {
     /// Whether another attempt to send the mail may succeed.
     pub(super) fn is_temporary(&self) -> bool {
         match self {
-            Self::Io(_) | Self::Timeout(_) => true,
+            Self::Io(_) | Self::Timeout(_) | Self::Unconfirmed(_) => true,
             Self::Rejected(rejection) => rejection.is_temporary(),
         }
     }
@@ -50,32 +76,42 @@ async fn connect(server: &MailServer) -> io::Result<TcpStream> {
     TcpStream::connect(addresses.as_slice()).await
 }
 
-/// Resolves the server, connects and sends the mail, with `step_timeout` for each step. Removes from `mail`
-/// the recipients that the server accepted or rejected permanently.
+/// Resolves the server, connects and sends the mail. Removes from `mail` the recipients that the server has accepted,
+/// may have accepted, or has rejected permanently. Calls `on_progress` after each reply that lets the session continue.
 ///
 /// # Errors
 /// The mail was not delivered to every recipient that the server might still accept.
 pub(super) async fn send(
-    server: &MailServer,
-    step_timeout: Duration,
+    Relay { server, timeouts }: &Relay,
     mail: &mut Mail,
+    on_progress: impl Fn(),
 ) -> Result<(), SendError> {
-    let stream = within(step_timeout, connect(server)).await?;
+    let stream = within(timeouts.step, connect(server)).await?;
     debug!("Remote SMTP server [{}]:{} connected.", server.host, server.port);
-    transact(stream, step_timeout, mail).await
+    transact(stream, *timeouts, mail, on_progress).await
 }
 
 /// Runs the SMTP transaction of [`send`] on an open connection.
 pub(super) async fn transact(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    step_timeout: Duration,
+    Timeouts { step: step_timeout, confirmation }: Timeouts,
     mail: &mut Mail,
+    on_progress: impl Fn(),
 ) -> Result<(), SendError> {
     let mut stream = BufReader::new(stream);
     let mut dialogue = Dialogue::new(mail);
     let mut taken = false;
     let outcome = loop {
-        let code = within(step_timeout, reply(&mut stream)).await?;
+        let code = if !dialogue.awaits_confirmation() {
+            within(step_timeout, reply(&mut stream)).await?
+        } else if let Ok(code) = timeout(confirmation, reply(&mut stream)).await {
+            code?
+        } else {
+            // Another attempt would probably deliver a duplicate.
+            mail.recipients = dialogue.left_over(true);
+            return Err(SendError::Unconfirmed(confirmation));
+        };
+
         let line = match dialogue.reply(code) {
             Next::Write(line) => line,
             Next::Without(line, rejection) => {
@@ -88,6 +124,7 @@ pub(super) async fn transact(
             }
             Next::Failed(rejection) => break Err(rejection.into()),
         };
+        on_progress();
         within(step_timeout, stream.write_all(&bytes_of(&line))).await?;
     };
     mail.recipients = dialogue.left_over(taken);

@@ -6,6 +6,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use vrrpd_model::config as model;
 
+use super::super::send::Timeouts;
 use super::*;
 
 /// The server's reply to each command prefix; any other command gets 250.
@@ -16,7 +17,11 @@ const DEFAULT_REPLIES: Replies =
 
 /// Serves one connection, and returns what the client sent.
 async fn take(listener: &TcpListener, replies: Replies) -> String {
-    let (stream, _) = listener.accept().await.unwrap();
+    serve(listener.accept().await.unwrap().0, replies).await
+}
+
+/// Like [`take`], for a connection that has been accepted.
+async fn serve(stream: TcpStream, replies: Replies) -> String {
     let mut stream = BufReader::new(stream);
     let mut sent = String::new();
     let answer = |line: &str| {
@@ -205,4 +210,94 @@ async fn alerts_beyond_the_queue_capacity_are_dropped() {
         "the first of three was logged at once"
     );
     mailer.task.abort();
+}
+
+/// A server that never replies to the text of a mail.
+const UNCONFIRMED: Replies = &[(".", "")];
+/// Time limit for anything that is certain to happen.
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// Starts a mailer that uses the server at `port` with these timeouts.
+fn start_with_timeouts(port: u16, timeouts: Timeouts) -> Mailer {
+    let mailer = Mailer::start(envelope(port));
+    mailer.relay.send_modify(|relay| relay.as_mut().unwrap().timeouts = timeouts);
+    mailer
+}
+
+#[tokio::test]
+async fn the_confirmation_may_take_longer_than_the_other_steps() {
+    let step = Duration::from_millis(500);
+    let (listener, port) = relay().await;
+    let mut mailer = start_with_timeouts(port, Timeouts::new(step));
+    mailer.alert(&alert("one"));
+
+    let session = take(&listener, UNCONFIRMED);
+    tokio::pin!(session);
+    assert!(timeout(step * 3, &mut session).await.is_err(), "the connection stays open");
+    assert_eq!(mailer.problem(), None);
+}
+
+#[tokio::test]
+async fn a_mail_that_is_never_confirmed_is_reported_and_not_sent_again() {
+    let (listener, port) = relay().await;
+    let mut mailer =
+        start_with_timeouts(port, Timeouts { step: LIMIT, confirmation: Duration::from_millis(50) });
+    mailer.alert(&alert("one"));
+    assert!(take(&listener, UNCONFIRMED).await.contains("] one\r\n"));
+    assert!(mailer.problem().unwrap().cause().contains("not confirmed"));
+
+    mailer.alert(&alert("two"));
+    assert!(take(&listener, &[]).await.contains("] two\r\n"));
+    assert_eq!(mailer.problem(), None);
+}
+
+#[tokio::test]
+async fn a_later_mail_overtakes_one_that_is_not_confirmed_or_is_deferred() {
+    for replies in [UNCONFIRMED, &[("RCPT TO:<a", "452 mailbox full\r\n")]] {
+        let (listener, port) = relay().await;
+        let mut mailer = Mailer::start_with_turn(envelope(port), Duration::from_millis(50));
+        mailer.alert(&alert("one"));
+        mailer.alert(&alert("two"));
+        tokio::spawn(serve(listener.accept().await.unwrap().0, replies));
+
+        let sent = timeout(LIMIT, take(&listener, &[])).await.unwrap();
+        assert!(sent.contains("] two\r\n"), "{sent}");
+    }
+}
+
+#[tokio::test]
+async fn mails_keep_their_order_for_as_long_as_the_server_is_unavailable() {
+    let (listener, port) = relay().await;
+    let mut mailer = Mailer::start_with_turn(envelope(port), Duration::from_millis(50));
+    mailer.alert(&alert("one"));
+    mailer.alert(&alert("two"));
+    take(&listener, &[("greeting", "421 later\r\n")]).await;
+    assert!(take(&listener, &[]).await.contains("] one\r\n"));
+}
+
+#[tokio::test]
+async fn the_last_mail_does_not_wait_for_the_confirmation_of_an_earlier_one() {
+    let (listener, port) = relay().await;
+    let mut mailer = Mailer::start(envelope(port));
+    mailer.alert(&alert("one"));
+    tokio::spawn(serve(listener.accept().await.unwrap().0, UNCONFIRMED));
+    mailer.alert(&alert("Stopping"));
+    tokio::spawn(mailer.finish());
+
+    let sent = timeout(LIMIT, take(&listener, &[])).await.unwrap();
+    assert!(sent.contains("] Stopping\r\n"), "{sent}");
+}
+
+#[tokio::test]
+async fn queued_mails_go_to_the_server_that_a_reload_has_set() {
+    let ((old, old_port), (new, new_port)) = (relay().await, relay().await);
+    let mut mailer = Mailer::start(envelope(old_port));
+    mailer.alert(&alert("one"));
+    mailer.alert(&alert("two"));
+    take(&old, &[("greeting", "421 later\r\n")]).await;
+
+    mailer.reload(envelope(new_port));
+    for subject in ["] one\r\n", "] two\r\n"] {
+        assert!(timeout(LIMIT, take(&new, &[])).await.unwrap().contains(subject));
+    }
 }
