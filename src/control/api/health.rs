@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::text::Secret;
+use vrrpd_model::text::{Redacted, Secret};
 use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 
 use super::codes::{ProblemCode, ReportedObjectKind};
@@ -44,6 +44,9 @@ pub struct Problem {
     /// `cause` for trusted clients, where it differs.
     #[serde(skip)]
     pub(crate) full_cause: Option<Secret>,
+    /// `cause` for clients that may not see who gave a command, where it differs.
+    #[serde(skip)]
+    pub(crate) anonymous_cause: Option<Redacted>,
     /// What the operator should do.
     pub remedy: String,
 }
@@ -85,6 +88,7 @@ impl Problem {
             since,
             cause,
             full_cause: None,
+            anonymous_cause: None,
             remedy: remedy(code, kind, name),
         }
     }
@@ -96,6 +100,9 @@ impl Problem {
             severity: problem.severity(),
             affects: problem.affects().to_vec(),
             full_cause: problem.description().full(),
+            anonymous_cause: Some(problem.anonymous_cause())
+                .filter(|one| *one != problem.description())
+                .cloned(),
             remedy: problem.special_remedy().map_or(usual.remedy, str::to_owned),
             ..usual
         }

@@ -22,7 +22,7 @@ use super::poll::Needs;
 use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
 use crate::api::{self, ErrorBody, ErrorCode, HealthEvent, InstanceState, Node, Verification, WaitCondition};
-use crate::privacy::{Client, Reveal};
+use crate::privacy::{Anonymize, Client, Reveal};
 use crate::{metrics, web};
 
 /// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
@@ -87,7 +87,8 @@ pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
         // The task's result is dropped, because an error only means that the client has disconnected.
         spawn_local(async move {
             let Some(_guard) = guard else { return http::write(&mut stream, &busy()).await };
-            timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &mut stream)).await?
+            timeout(REMOTE_TIMEOUT, serve_remote_request(&service, &Client::Host(from.ip()), &mut stream))
+                .await?
         });
     }
 }
@@ -165,14 +166,18 @@ async fn serve_local_request(
     if is_head { http::write_head(stream, &response).await } else { http::write(stream, &response).await }
 }
 
-async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) -> io::Result<()> {
+async fn serve_remote_request(
+    service: &ControlService,
+    client: &Client,
+    stream: &mut TcpStream,
+) -> io::Result<()> {
     let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
         Err(response) => return http::write(stream, &response).await,
     };
     let response = match routes::route(&request) {
-        Ok(Route::Metrics { names, .. }) => metrics_response(service, &Client::Anonymous, names).await,
-        Ok(Route::Page) => page_response(service, &Client::Anonymous).await,
+        Ok(Route::Metrics { names, .. }) => metrics_response(service, client, names).await,
+        Ok(Route::Page) => page_response(service, client).await,
         Ok(Route::Node) => report_response(service).await,
         Ok(Route::Nodes) => nodes_response(service).await,
         Err(response) if response.status != 404 => response,
@@ -240,11 +245,11 @@ async fn nodes_response(service: &ControlService) -> Response {
 }
 
 /// Adds the secrets to `reply` if `client` may see them. A reload can change that during a long-lived request.
-fn view<T: Reveal>(service: &ControlService, client: &Client, reply: T) -> T {
+fn view<T: Anonymize + Reveal>(service: &ControlService, client: &Client, reply: T) -> T {
     service.cache().audience(client).view(reply)
 }
 
-async fn json_response<T: serde::Serialize + Reveal>(
+async fn json_response<T: serde::Serialize + Anonymize + Reveal>(
     service: &ControlService,
     client: &Client,
     name: Option<&str>,

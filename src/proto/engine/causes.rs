@@ -284,6 +284,7 @@ fn describe_process(name: &str, host: &HostView<'_>) -> Option<String> {
     Some(format!("tracked process {name}: {} running", host.tracking.quorums()[process.key].processes()))
 }
 
+/// The history stores this text. The status page hides all that follows "requested by" from remote clients.
 fn describe_command(command: &CommandInfo) -> Redacted {
     match command.reason.as_str() {
         "" => format!("requested by {}", command.by).into(),

@@ -75,6 +75,8 @@ pub struct Problem {
     affects: Vec<String>,
     since: Instant,
     cause: Redacted,
+    /// `cause` without the name and the `--reason` of an operator, if it has them.
+    anonymous_cause: Option<Redacted>,
     /// Whether another process may report a more specific cause for the same problem.
     is_cause_provisional: bool,
     /// What the operator should do, if the code's usual remedy does not apply.
@@ -111,6 +113,7 @@ impl Problem {
             affects: Vec::new(),
             since,
             cause,
+            anonymous_cause: None,
             is_cause_provisional: false,
             remedy: None,
         }
@@ -119,6 +122,17 @@ impl Problem {
     #[must_use]
     pub fn with_severity(self, severity: Severity) -> Self {
         Self { severity, ..self }
+    }
+
+    /// Sets the cause for clients that may not see who gave a command, and why.
+    #[must_use]
+    pub fn with_anonymous_cause(self, cause: &Redacted) -> Self {
+        Self { anonymous_cause: Some(cause.visible_within(MAX_CAUSE_LEN)), ..self }
+    }
+
+    /// Returns the cause without the name and the `--reason` of an operator.
+    pub fn anonymous_cause(&self) -> &Redacted {
+        self.anonymous_cause.as_ref().unwrap_or(&self.cause)
     }
 
     /// Replaces the usual remedy of the problem's code.
@@ -180,6 +194,7 @@ impl Problem {
     fn absorb(&mut self, other: Self) {
         if (!other.is_cause_provisional, other.severity) > (!self.is_cause_provisional, self.severity) {
             self.cause = other.cause;
+            self.anonymous_cause = other.anonymous_cause;
             self.remedy = other.remedy;
             self.is_cause_provisional = other.is_cause_provisional;
         }

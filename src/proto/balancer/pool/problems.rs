@@ -148,29 +148,31 @@ impl ProblemView<'_> {
     }
 
     fn real_server(&self, real: &Real) -> Option<Problem> {
-        let (code, since, condition) = match (real.state(), &real.plan.active_override) {
+        let (since, condition) = match (real.state(), &real.plan.active_override) {
             (ServerState::Down, _) if self.awaits_check(real) => return None,
             (ServerState::Down, _) => {
-                (Code::RealServerDown, real.last_state.since(), Redacted::with_detail("down", &real.reason()))
+                (real.last_state.since(), Redacted::with_detail("down", &real.reason()))
             }
             (ServerState::Drained, Some(drain)) => {
-                (Code::RealServerDrained, drain.since, format!("drained ({drain})").into())
+                let name = real.title();
+                let summary = format!("Real server {name} is drained");
+                let cause = format!("{summary} ({drain})");
+                let problem =
+                    Problem::new(Code::RealServerDrained, ObjectKind::RealServer, name, drain.since, cause);
+                return Some(problem.with_anonymous_cause(&summary.into()));
             }
             (ServerState::Up | ServerState::Drained, _) => {
                 let is_missing =
                     || self.pool.table_weight(real).is_some() && self.is_missing(&real.plan.member);
                 let since = self.incomplete_since.filter(|_| is_missing())?;
-                (
-                    Code::RealServerDown,
-                    since,
-                    "missing from the IPVS table; `vrrpd reload` restores it".into(),
-                )
+                (since, "missing from the IPVS table; `vrrpd reload` restores it".into())
             }
         };
         let name = real.title();
         let cause = condition.map(|condition| format!("Real server {name} is {condition}"));
-        let problem = Problem::with_secrets(code, ObjectKind::RealServer, name, since, &cause);
-        let is_removed = code == Code::RealServerDown && real.state() != ServerState::Down;
+        let problem =
+            Problem::with_secrets(Code::RealServerDown, ObjectKind::RealServer, name, since, &cause);
+        let is_removed = real.state() != ServerState::Down;
         Some(if is_removed { problem.with_remedy(RESTORE_TABLE) } else { problem })
     }
 

@@ -180,26 +180,27 @@ impl ProblemView<'_> {
         let entries = members.iter().filter_map(|member| operator.admin().get(instances.id(*member)));
         let entry = entries.max_by_key(|entry| entry.state)?;
         let author = author(&entry.info);
-        let (code, cause) = match entry.state {
+        let (code, summary, failures) = match entry.state {
             AdminState::Maintenance => {
-                let mut sentences = vec![format!("{subject} is in maintenance ({author})").into()];
-                sentences.extend(self.failures(members).iter().map(|failure| failure.description().clone()));
-                (Code::Maintenance, Redacted::join(&sentences, ". "))
+                (Code::Maintenance, format!("{subject} is in maintenance"), self.failures(members))
             }
-            AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => (
-                Code::SwitchoverHold,
-                format!("{subject} does not preempt after a switchover ({author})").into(),
-            ),
+            AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => {
+                (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover"), Vec::new())
+            }
             AdminState::Hold | AdminState::Ordinary | AdminState::Yielding => return None,
         };
-        let problem = Problem::with_secrets(
-            code,
-            ObjectKind::Instance,
-            self.name(slot),
-            self.time_of(&entry.info),
-            &cause,
-        );
-        let problem = problem.affecting(self.names(members));
+
+        let mut sentences = vec![format!("{summary} ({author})").into()];
+        let mut anonymous_sentences = vec![summary.into()];
+        for failure in &failures {
+            sentences.push(failure.description().clone());
+            anonymous_sentences.push(failure.anonymous_cause().clone());
+        }
+
+        let (since, cause) = (self.time_of(&entry.info), Redacted::join(&sentences, ". "));
+        let problem = Problem::with_secrets(code, ObjectKind::Instance, self.name(slot), since, &cause)
+            .with_anonymous_cause(&Redacted::join(&anonymous_sentences, ". "))
+            .affecting(self.names(members));
         if code == Code::Maintenance && self.rejects_master(members) {
             return Some(problem.with_remedy(
                 "Correct the mismatch with the master and run `vrrpd reload` before you end the maintenance. Otherwise \

@@ -55,8 +55,11 @@ impl ServiceView<'_> {
             (false, true) => (Severity::Warning, ", so this node cannot take over"),
             (false, false) => (Severity::Warning, ""),
         };
-        let cause = format_args!("Service {name} is unmanaged{consequence} ({author})");
-        Problem::new(Code::ServiceUnmanaged, ObjectKind::Service, name, since, cause).with_severity(severity)
+        let summary = format!("Service {name} is unmanaged{consequence}");
+        let cause = format!("{summary} ({author})");
+        Problem::new(Code::ServiceUnmanaged, ObjectKind::Service, name, since, cause)
+            .with_anonymous_cause(&summary.into())
+            .with_severity(severity)
     }
 
     /// Returns the problems that services have left behind although a reload has removed them.

@@ -1,4 +1,5 @@
-//! Which clients see the output of scripts and agents, script arguments, URL queries and secret configuration values.
+//! Which clients see the output of scripts and agents, script arguments, URL queries, secret configuration values, and
+//! the names and reasons of operators.
 
 use std::fs::{self, Permissions};
 use std::io::{BufRead as _, BufReader};
@@ -156,8 +157,91 @@ fn the_exit_reason_of_an_agent_is_private() {
     assert_private(&lab, &node, "web", "cannot start");
 }
 
+/// The `--reason` of a command. It contains the punctuation that surrounds it in the status.
+const REASON: &str = "kernel (old). by hand: OPS-77";
+
+#[track_caller]
+fn run_ok(node: &Node, arguments: &[&str]) {
+    let (status, output) = run_command(node, arguments);
+    assert_eq!(status, Some(0), "{output}");
+}
+
+/// Waits until the page that another node gets has `private`, and asserts that host 3, which is not in `nodes`, gets
+/// `public` and neither an operator's name nor a reason.
+#[track_caller]
+fn assert_anonymous(lab: &Lab, private: &str, public: &str) {
+    lab.wait(LIMIT, private, || get(lab.host(2).namespace(), LISTENER, "/").1.contains(private));
+
+    let views =
+        ["/", "/metrics", "/v1/node", "/v1/nodes"].map(|path| get(lab.host(3).namespace(), LISTENER, path).1);
+    assert!(views[0].contains(public), "{}", views[0]);
+    for view in views {
+        assert!(!view.is_empty() && !view.contains("by root") && !view.contains("OPS-77"), "{view}");
+    }
+}
+
+#[test]
+fn only_the_cluster_sees_who_began_a_maintenance_and_why() {
+    let lab = Lab::new(3);
+    let instance = |name, vrid| tracking(name, vrid, "script /usr/bin/true");
+    let blocks =
+        instance("web", 51) + &instance("db", 52) + "vrrp_sync_group site {\ngroup {\nweb\ndb\n}\n}\n";
+    let node = start(&lab, &format!("global_defs {{\npublish_script_output\n}}\n{blocks}"));
+    lab.wait(LIMIT, "the node holds the VIPs", || node.has_address("10.0.0.52/24"));
+
+    run_ok(&node, &["maintenance", "on", "site", "--force", "--reason", REASON]);
+    assert_anonymous(&lab, &format!("(by root: {REASON})"), "site is in maintenance");
+    assert!(run_command_as(&node, UNPRIVILEGED, UNPRIVILEGED, &["why", "web"]).1.contains(REASON));
+
+    // From here on, only the history file has the reason.
+    run_ok(&node, &["maintenance", "off", "site", "--force"]);
+    node.stop(LIMIT);
+    node.restart();
+    lab.wait(LIMIT, "another daemon runs", || node.count_log("Startup complete") == 2);
+    assert_anonymous(&lab, &format!("requested by root: {REASON}"), "requested by an operator");
+}
+
+#[test]
+fn only_the_cluster_sees_who_unmanaged_a_service_or_moved_a_vip() {
+    let (lab, agents) = (Lab::new(3), Agents::new());
+    let node = start(&lab, &agents.configuration(1, 150, ""));
+    lab.wait(LIMIT, "the services run", || agents.runs(1, "app"));
+    let peer = lab.host(2).start(Program::Subject, &agents.configuration(2, 100, ""));
+    peer.wait_for_log("Entering BACKUP STATE");
+
+    run_ok(&node, &["switchover", "web", "--force"]);
+    assert_anonymous(&lab, "after a switchover (by root)", "does not preempt after a switchover");
+
+    run_ok(&node, &["service", "app", "unmanage"]);
+    assert_anonymous(&lab, "cannot take over (by root)", "Service app is unmanaged");
+
+    // The cause of the maintenance now lists the unmanaged service.
+    run_ok(&node, &["maintenance", "on", "web", "--force"]);
+    assert_anonymous(&lab, "is in maintenance (by root)", "is in maintenance. Service app is unmanaged");
+}
+
 mod in_guest {
     use super::*;
+
+    #[test]
+    fn only_the_cluster_sees_who_drained_a_real_server_and_why() {
+        guest::in_uml(|| {
+            let lab = Lab::new(3);
+            let server = "virtual_server 10.0.0.100 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\
+                          real_server 10.0.0.7 80 {\n}\n}\n";
+            let node = start(&lab, server);
+            lab.wait(LIMIT, "the real server is added", || {
+                node.host().output("ipvsadm -Sn").contains("-a -t")
+            });
+
+            let command = ["server", "10.0.0.100:80", "10.0.0.7:80"];
+            run_ok(&node, &[&command[..], &["drain", "--reason", REASON]].concat());
+            assert_anonymous(&lab, &format!("(drain by root (uid 0): {REASON})"), "10.0.0.7:80 is drained");
+
+            run_ok(&node, &[&command[..], &["ready"]].concat());
+            assert_anonymous(&lab, &format!("drain by root (uid 0): {REASON}"), "drain by an operator");
+        });
+    }
 
     #[test]
     fn the_output_of_a_misc_check_is_private() {
