@@ -92,9 +92,6 @@ jobs:
   test-without-root:
     name: tests without root
     runs-on: ubuntu-24.04
-    container:
-      image: rust:1.95-bookworm
-      options: --init
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -103,7 +100,15 @@ jobs:
       - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
         with:
           tool: just
-      - run: useradd --create-home tester && chown -R tester . && runuser -u tester -- "$(command -v just)" test
+      - name: Allow the user namespaces that some tests create
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # Docker's default seccomp profile denies user namespaces, and a job's `container` could not set the sysctl above.
+      - name: Run the tests as an ordinary user in a privileged Debian container
+        run: >-
+          docker run --rm --privileged --init --env CARGO_INCREMENTAL
+          --volume "$(command -v just):/usr/local/bin/just:ro" --volume "$PWD:/source:ro" rust:1.95-bookworm
+          bash -c "useradd --create-home tester && cp -a /source /vrrpd && chown -R tester /vrrpd && cd /vrrpd &&
+          runuser -u tester -- just test"
 
   test:
     name: tests as root
