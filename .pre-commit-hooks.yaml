@@ -2,7 +2,7 @@
 # See "Running the check before each commit" in docs/guides/ci.md.
 - id: vrrpd-check-config
   name: check configurations of vrrpd and keepalived
-  entry: vrrpd --check-config
+  entry: vrrpd --check-config --deny failover
   language: system
   # An included file is not valid alone, so it is checked through its main file.
   files: (keepalived|vrrpd)[^/]*\.conf$

@@ -367,6 +367,8 @@ test_pre_commit() {
     check "so does the format hook" run_hook vrrpd-format-config
     echo '  priority 100' >> "$role/vips.conf"
     check "an included file is formatted" has "$(run_hook vrrpd-format-config)" "files were modified"
+    printf 'global_defs {\n    vrrp_strict\n}\n' >> "$role/keepalived.conf"
+    check "a warning that predicts an outage fails the hook" has "$(run_hook vrrpd-check-config)" "Check failed because"
     echo 'priorty 100' >> "$role/vips.conf"
     check "an error in an included file is found" has "$(run_hook vrrpd-check-config)" "vips.conf:.*unknown-keyword"
 }
