@@ -14,6 +14,8 @@ pub(super) mod recovery;
 pub(super) mod reload;
 mod reload_policy;
 mod service_status;
+#[cfg(test)]
+mod tests;
 pub(super) mod upgrade;
 
 pub(super) use event_loop::{Logs, Startup, Supervisor};

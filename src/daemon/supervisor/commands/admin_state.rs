@@ -426,6 +426,21 @@ mod tests {
         assert_eq!(fs::read_dir(directory.path().join("deeper")).unwrap().count(), 0);
     }
 
+    #[tokio::test]
+    async fn a_maintenance_of_0_1_0_follows_the_only_instance_with_its_vrid() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("maintenance");
+        fs::write(&file, include_bytes!("../../../../tests/fixtures/stored/0.1.0/maintenance")).unwrap();
+        let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
+        let defaults = VrrpInstance::with_defaults("web", Vrid::new(53).unwrap(), interval);
+        let instance = Arc::new(VrrpInstance { interface: None, ..defaults });
+        let mut store = AdminStore::load_file(file);
+        assert_ne!(store.maintenance_keys().next(), Some(&instance.key()));
+
+        store.identify(None, &Model { instances: vec![instance.clone()], ..Model::default() });
+        assert_eq!(store.maintenance_keys().next(), Some(&instance.key()));
+    }
+
     #[test]
     fn a_damaged_file_is_a_problem_until_it_is_deleted() {
         let directory = tempfile::tempdir().unwrap();
