@@ -60,6 +60,7 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         admin_override: None,
         conflicts: Vec::new(),
         pending: None,
+        awaited_master: None,
         takeover: None,
         needs_lease: false,
         lease_blocker: None,

@@ -144,7 +144,7 @@ fn an_edit_that_cannot_be_tried_needs_force_only_if_a_mistake_would_endanger_a_s
         (&services, "10.0.0.2;", "10.0.0.2;10.0.0.5;", "", false),
         (&services, "10.0.0.2;", "10.0.0.22;", "still runs mail", true),
         (&services, "nopreempt;priority 150", "priority 150", "", false),
-        (&services, "nopreempt;priority 90", "priority 90", "services of mail run on two nodes", true),
+        (&services, "nopreempt;priority 90", "priority 90", "the VIPs of mail", false),
         (&services, "http:", "https:", "web loses its lease if", false),
         (&services, "mta", "smtp", "service smtp stops if it is running here", false),
     ] {

@@ -148,6 +148,9 @@ pub struct Instance {
     /// The service start or stop that the instance is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<PendingService>>,
+    /// The preempted master that must stop its services before they start here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for_master: Option<IpAddr>,
     /// The instance's `vrrp_takeover` block, with its services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Box<Takeover>>,

@@ -312,6 +312,7 @@ impl StateCache {
             maintenance: view.admin_status(AdminState::Maintenance),
             conflicts,
             waits_for: view.pending_service(),
+            waits_for_master: status.awaited_master,
             takeover: status.takeover.as_ref().map(|takeover| Box::new(Takeover::of(takeover, self.clock))),
             needs_lease: status.needs_lease,
             missing_lease: view.missing_lease(),

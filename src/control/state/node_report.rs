@@ -271,10 +271,11 @@ fn failure(problem: &Problem) -> Option<Failure> {
 fn waits_for(status: &InstanceStatus) -> Option<String> {
     let service =
         status.pending.as_ref().map(|pending| format!("service {} to {}", pending.service, pending.task));
+    let master = || status.awaited_master.map(|address| format!("{address} to stop its services"));
     let fence = || status.waits_for_fence.as_ref().map(|fence| describe_wait(&fence.node));
     // A master that `on_store_loss` lets run without the lease has completed its takeover.
     let lease = status.lease_blocker.as_ref().filter(|_| status.state != State::Master);
-    service.or_else(fence).or_else(|| lease.map(|_| "the etcd lease".to_owned()))
+    service.or_else(master).or_else(fence).or_else(|| lease.map(|_| "the etcd lease".to_owned()))
 }
 
 fn services(status: &InstanceStatus) -> impl Iterator<Item = ServiceReport> {

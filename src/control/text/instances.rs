@@ -116,6 +116,9 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     if let Some(fence) = &instance.waits_for_fence {
         notes.push(format!("waiting for {}", describe_wait(&fence.node)));
     }
+    if let Some(master) = instance.waits_for_master {
+        notes.push(format!("waiting for {master} to stop its services"));
+    }
     if let Some(pending) = &instance.waits_for {
         notes.push(format!("waiting for service {} to {}", pending.service, pending.task));
     }

@@ -140,6 +140,9 @@ fn instance_details(instance: &Instance) -> Vec<String> {
     if let Some(fence) = &instance.waits_for_fence {
         lines.push(format!("{name} is waiting for {}: {}", describe_wait(&fence.node), fence.detail));
     }
+    if let Some(master) = instance.waits_for_master {
+        lines.push(format!("{name} has won the election, and is waiting for {master} to stop its services"));
+    }
     if let Some(pending) = &instance.waits_for {
         let (service, task, until) = (&pending.service, &pending.task, time(pending.until));
         lines.push(format!("{name} is waiting for service {service} to {task}, until {until} at the latest"));

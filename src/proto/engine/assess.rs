@@ -122,6 +122,8 @@ pub(super) fn assess(
         faults: assessment.faults,
         defers_fault: false,
         abstains: false,
+        has_services: false,
+        awaited_master: None,
         waiting: assessment.waiting,
         admin_state: AdminState::Ordinary,
         release_path: release_path(settings, host),

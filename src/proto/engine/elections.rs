@@ -693,15 +693,15 @@ impl Elections {
             MemberCommand::Claim => self.run_election(slot, cx, Election::claim),
             MemberCommand::Refresh => self.run_instance(slot, cx, |_, _| {}),
             MemberCommand::LoseLease => self.run_election(slot, cx, Election::leave_without_lease),
-            MemberCommand::YieldTo(peer, priority) => {
-                let challenger = Peer { address: peer, priority };
-                self.run_election(slot, cx, |election, now, out| {
-                    election.yield_lease_to(now, challenger, out)
-                })
+            MemberCommand::AnswerChallenger => self.run_election(slot, cx, Election::answer_with_advert),
+            MemberCommand::YieldTo(challenger) => {
+                self.run_election(slot, cx, |one, now, out| one.yield_to_challenger(now, challenger, out))
             }
             MemberCommand::Resign => self.run_election(slot, cx, Election::resign_for_services),
             MemberCommand::AllowVips => self.run_election(slot, cx, |one, _, out| one.allow_vips(out)),
-            MemberCommand::WithholdVips => self.run_election(slot, cx, |one, _, out| one.withhold_vips(out)),
+            MemberCommand::WithholdVips(challenger) => {
+                self.run_election(slot, cx, |one, _, out| one.withhold_vips(challenger, out))
+            }
             MemberCommand::ReapplyVips => {
                 self.run_instance(slot, cx, |one, out| one.vips().reapply_vips(out))
             }
@@ -834,7 +834,8 @@ impl Elections {
         for slot in takeovers.withheld_members() {
             // An instance that is not MASTER has no VIPs to remove, so there are no actions.
             if !self.instances[slot].is_master() {
-                self.instances[slot].run_election(now, &mut Vec::new(), Election::withhold_vips);
+                self.instances[slot]
+                    .run_election(now, &mut Vec::new(), |one, out| one.withhold_vips(None, out));
             }
         }
     }

@@ -80,6 +80,8 @@ pub struct InstanceStatus {
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service that the instance is waiting for, because it is still starting or stopping.
     pub pending: Option<Pending>,
+    /// The preempted master that must stop its services before they start on this node.
+    pub awaited_master: Option<IpAddr>,
     /// The status of the services in the instance's `vrrp_takeover` block.
     pub takeover: Option<Box<TakeoverStatus>>,
     /// Whether the instance may be MASTER only while it holds an etcd lease.
@@ -124,6 +126,7 @@ impl InstanceStatus {
     /// fencing details.
     pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&AdminOverride>) -> Self {
         let election = instance.election();
+        let awaited_master = election.conditions().awaited_master.map(|awaited| awaited.peer);
         Self {
             state: election.reported_state(),
             reason: election.reason(),
@@ -133,7 +136,11 @@ impl InstanceStatus {
             source: election.source(),
             faults: election.conditions().faults.clone(),
             penalties: Vec::new(),
-            master: election.master().or_else(|| election.preempted_master()).map(Into::into),
+            master: election
+                .master()
+                .or_else(|| election.preempted_master())
+                .or(awaited_master)
+                .map(Into::into),
             last_master: election.last_master(),
             master_interval: election.master_interval(),
             last_advert: election.last_advert(),
@@ -141,6 +148,7 @@ impl InstanceStatus {
             admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),
             conflicts: instance.conflicts().collect(),
             pending: None,
+            awaited_master: awaited_master.map(|peer| peer.address),
             takeover: None,
             needs_lease: false,
             lease_blocker: None,

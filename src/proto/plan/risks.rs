@@ -1,7 +1,7 @@
 //! Finds the edits that are harmless if they are correct, but that cannot be tried beforehand. If a mistake would run a
 //! service twice or get this node fenced, the reload needs `--force`.
 
-use vrrpd_model::config::{Preemption, StoreLoss, Transport, VrrpInstance, VrrpTakeover};
+use vrrpd_model::config::{StoreLoss, Transport, VrrpInstance, VrrpTakeover};
 
 use super::edit::Edit;
 use super::facts::Facts;
@@ -23,7 +23,6 @@ pub(super) fn add(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
                 let takeover = edit.new.takeover_of(new);
                 risks.of_peers(old, new, takeover);
                 if let Some(takeover) = takeover {
-                    risks.of_preemption(old, new, takeover);
                     risks.of_lease(edit.old.takeover_of(old), takeover);
                     risks.of_new_services(edit.old.takeover_of(old), takeover);
                 }
@@ -80,17 +79,6 @@ impl Risks<'_> {
             takeover.is_some_and(|one| one.services().next().is_some() && !has_strict_lease(one));
         let alternative = "Its services would then run twice. Correct the edit if it is wrong";
         self.add(ImpactKind::SplitBrain, warning, is_unguarded.then_some(alternative));
-    }
-
-    fn of_preemption(&mut self, old: &VrrpInstance, new: &VrrpInstance, takeover: &VrrpTakeover) {
-        let begins_to_preempt = old.preemption == Preemption::Never && new.preemption != Preemption::Never;
-        if begins_to_preempt && takeover.lease.is_none() && takeover.services().next().is_some() {
-            let warning = format!(
-                "the services of {} run on two nodes whenever it preempts, because it has no lease",
-                self.name
-            );
-            self.add(ImpactKind::SplitBrain, warning, Some("Keep `nopreempt`"));
-        }
     }
 
     fn of_lease(&mut self, old: Option<&VrrpTakeover>, new: &VrrpTakeover) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{IfIndex, IfName, Priority};
 
-use super::{AdminState, Announcement, InterfaceAddress, Routing};
+use super::{AdminState, Announcement, InterfaceAddress, Peer, Routing};
 
 /// The external inputs to an instance's election: its interface, faults, priority and administrative state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +20,10 @@ pub struct InstanceConditions {
     pub defers_fault: bool,
     /// Whether the instance must stay out of the election for now, because it could not run its services.
     pub abstains: bool,
+    /// Whether services run with the VIPs. A master that loses the election then advertises until they have stopped.
+    pub has_services: bool,
+    /// The other master for whose services this new master is waiting to stop.
+    pub awaited_master: Option<AwaitedMaster>,
     /// Whether the instance's health is still unknown, for example before the first result of a tracked
     /// script.
     pub waiting: bool,
@@ -39,6 +43,8 @@ impl InstanceConditions {
             faults: vec![Fault::NoSource],
             defers_fault: false,
             abstains: false,
+            has_services: false,
+            awaited_master: None,
             waiting: false,
             priority,
             admin_state: AdminState::Ordinary,
@@ -69,6 +75,14 @@ impl InstanceConditions {
         self.path.as_ref().zip(self.release_path).is_some_and(is_link_up)
             && !self.faults.iter().any(prevents_adverts)
     }
+}
+
+/// A master that must stop its services before this node starts them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwaitedMaster {
+    pub peer: Peer,
+    /// Whether the timeouts of the services have passed, which suggests that this node's adverts do not arrive.
+    pub is_overdue: bool,
 }
 
 /// The interface on which a failing master sends its priority 0 advert. The advert keeps the usual source

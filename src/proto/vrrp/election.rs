@@ -14,6 +14,7 @@ use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::log_limiter::PacketMessage;
+use super::other_masters::{OtherMaster, OtherMasters};
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
 use super::state::{AdminState, Peer, State};
@@ -83,6 +84,8 @@ pub struct Election {
     grouped: bool,
     /// Whether the VIPs are withheld even in MASTER, because services must start first.
     is_withheld: bool,
+    /// Empty unless the instance has services.
+    other_masters: OtherMasters,
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
@@ -116,6 +119,7 @@ impl Election {
             has_run: false,
             grouped: false,
             is_withheld: false,
+            other_masters: OtherMasters::default(),
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
             after_stop: None,
@@ -167,6 +171,9 @@ impl Election {
     ) -> bool {
         self.give_up_if_stalled(now, out);
         let is_listening = self.detect_stall(now);
+        if self.conditions.has_services {
+            self.record_other_master(now, datagram, advert);
+        }
 
         match self.phase {
             Phase::Init => self.after_stop = Some(self.watch_sender(now, datagram.source, advert)),
@@ -363,6 +370,8 @@ impl Election {
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         if self.is_withheld {
             info!(instance = %self.name, reason = %why, "taking over; starting the services and adding the VIPs");
+            // An address owner comes from INIT, and appears as BACKUP until it has the VIPs.
+            out.apply(self, Effect::ReportState);
         } else {
             info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
         }
@@ -561,15 +570,23 @@ impl Election {
             if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
                 self.advertise(now, out);
             }
+        } else if self.conditions.has_services {
+            // `yield_to_challenger` follows when the services have stopped.
+            self.other_masters.record_win(from);
         } else {
-            let why = if priority > ours {
-                format!("higher priority {priority}, ours {ours}")
-            } else {
-                format!("same priority {priority} but higher IP address than ours")
-            };
-            info!(instance = %self.name, "Master received advert from {from} with {why}");
+            self.log_lost_election(peer);
             self.lose_to(now, peer, advert.interval, out);
         }
+    }
+
+    fn log_lost_election(&self, Peer { address: from, priority }: Peer) {
+        let ours = self.conditions.priority;
+        let why = if priority > ours {
+            format!("higher priority {priority}, ours {ours}")
+        } else {
+            format!("same priority {priority} but higher IP address than ours")
+        };
+        info!(instance = %self.name, "Master received advert from {from} with {why}");
     }
 
     /// Answers a priority 0 advert that a master has received.
@@ -589,6 +606,10 @@ impl Election {
         let ours = self.conditions.priority;
         if peer.priority != ours {
             return peer.priority > ours;
+        }
+        // A master whose services cannot stop advertises the highest priority, and must keep them from an owner too.
+        if ours.is_owner() && self.conditions.awaited_master.is_some() {
+            return true;
         }
         self.source().is_some_and(|source| peer.address > source)
     }
@@ -633,6 +654,11 @@ impl Election {
         interval: AdvertInterval,
         out: &mut dyn Effects,
     ) {
+        if self.conditions.awaited_master.is_some_and(|awaited| !awaited.is_overdue) {
+            // A master that is stopping its services is no split brain, and this node has no VIPs to announce.
+            return self.answer_with_advert(now, out);
+        }
+
         let Peer { address: from, priority } = peer;
         let ours = self.conditions.priority;
         if out.may_log(PacketMessage::Discarded) {
@@ -650,6 +676,13 @@ impl Election {
             self.advertise(now, out);
         }
         out.apply(self, Effect::AnswerLowerPriority { is_answered });
+    }
+
+    /// Makes a master send an advert for another master, unless it has just done so.
+    pub fn answer_with_advert(&mut self, now: Instant, out: &mut dyn Effects) {
+        if self.is_advertising() && self.take_answer_slot(now, ANSWER_GAP, true) {
+            self.advertise(now, out);
+        }
     }
 
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
@@ -1216,7 +1249,7 @@ impl Election {
     }
 
     /// Returns since when a master has been advertising without a stall or a handover.
-    pub(super) fn advertising_since(&self) -> Option<Instant> {
+    pub fn advertising_since(&self) -> Option<Instant> {
         if let Phase::Master(master) = self.phase { Some(master.since) } else { None }
     }
 
@@ -1236,13 +1269,54 @@ impl Election {
 
 /// Services and the etcd lease. An instance that needs a lease stays BACKUP until it has a valid one.
 impl Election {
-    /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising.
-    pub fn withhold_vips(&mut self, out: &mut dyn Effects) {
+    fn record_other_master(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &ReceivedAdvert<'_>) {
+        let address = datagram.source;
+        match advert.priority {
+            WirePriority::Is(priority) => {
+                let arrived_at = arrival_time(now, datagram.waited, advert.interval);
+                self.other_masters.record_advert(Peer { address, priority }, advert.interval, arrived_at);
+            }
+            WirePriority::Release => self.other_masters.record_resignation(address),
+        }
+    }
+
+    /// Returns when `master` will have been silent for the master down interval. That is when a backup takes over, so
+    /// the services of a failover wait no longer than its election.
+    fn silent_at(&self, master: &OtherMaster) -> Instant {
+        master.arrived_at()
+            + master_down(self.priority(), master.interval(), self.settings.down_timer_adverts)
+    }
+
+    fn live_masters(&self, now: Instant) -> impl Iterator<Item = &OtherMaster> {
+        self.other_masters.iter().filter(move |master| now < self.silent_at(master))
+    }
+
+    /// Returns another master that may run the services, and when it will have fallen silent.
+    pub fn other_master(&self, now: Instant) -> Option<(Peer, Instant)> {
+        self.live_masters(now).next().map(|master| (master.peer(), self.silent_at(master)))
+    }
+
+    /// Returns the master to which this one, which has services, has lost the election.
+    pub fn challenger(&self, now: Instant) -> Option<Peer> {
+        self.winner(now).map(OtherMaster::peer)
+    }
+
+    fn winner(&self, now: Instant) -> Option<&OtherMaster> {
+        self.live_masters(now).find(|master| master.has_won() && self.peer_wins(master.peer()))
+    }
+
+    /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising. `challenger` is the
+    /// master for which the services are stopping, if any.
+    pub fn withhold_vips(&mut self, challenger: Option<Peer>, out: &mut dyn Effects) {
         if self.is_master() && !self.is_withheld {
             out.apply(self, Effect::RemoveVips);
             self.is_withheld = true;
             let is_leaving = matches!(self.switchover_role, SwitchoverRole::Leaving { .. });
-            self.reason = if is_leaving { self.switchover_role.reason(None) } else { Reason::Services };
+            self.reason = match challenger {
+                _ if is_leaving => self.switchover_role.reason(None),
+                Some(Peer { address, priority }) => Reason::HigherPriority(address, priority),
+                None => Reason::Services,
+            };
             info!(instance = %self.name, "withholding the VIPs until the services run");
             out.apply(self, Effect::ReportState);
         }
@@ -1253,6 +1327,10 @@ impl Election {
     pub fn allow_vips(&mut self, out: &mut dyn Effects) {
         let was_withheld = std::mem::take(&mut self.is_withheld);
         if was_withheld && self.is_master() {
+            if let Reason::HigherPriority(..) = self.reason {
+                // The preemption has been cancelled or refused.
+                self.reason = Reason::Services;
+            }
             if self.is_advertising() {
                 out.apply(self, Effect::AddVips);
             }
@@ -1319,10 +1397,18 @@ impl Election {
         }
     }
 
-    /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
-    /// does not take over.
-    pub fn yield_lease_to(&mut self, now: Instant, peer: Peer, out: &mut dyn Effects) {
-        self.resign(now, Wait::Challenger, Reason::HigherPriority(peer.address, peer.priority), out);
+    /// Leaves MASTER for a higher-priority node, which advertises or has requested the lease. The priority 0 advert
+    /// lets that node start its services. The instance takes the VIPs back if the node does not take over.
+    pub fn yield_to_challenger(&mut self, now: Instant, peer: Peer, out: &mut dyn Effects) {
+        if self.is_master()
+            && let Some(&winner) = self.winner(now)
+        {
+            self.log_lost_election(winner.peer());
+            self.send_resignation(now, out);
+            self.yield_to(now, winner.peer(), winner.interval(), out);
+        } else {
+            self.resign(now, Wait::Challenger, Reason::HigherPriority(peer.address, peer.priority), out);
+        }
     }
 
     /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
@@ -1504,7 +1590,10 @@ impl Election {
                 let since = backup.silent_since.unwrap_or(backup.since);
                 self.watch(self.active_master(), since, self.master_interval).at(now)
             }
-            Phase::Master(_) | Phase::Leaving(_) => Adverts::Absent,
+            Phase::Master(_) | Phase::Leaving(_) => match self.conditions.awaited_master {
+                Some(awaited) => Adverts::From(awaited.peer.address, awaited.peer.priority),
+                None => Adverts::Absent,
+            },
         }
     }
 

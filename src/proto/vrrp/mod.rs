@@ -30,6 +30,7 @@ mod last_stamps;
 mod log_limiter;
 mod node_alert;
 mod notifier;
+mod other_masters;
 mod peer_check;
 mod phase;
 mod reason;
@@ -47,7 +48,7 @@ pub use action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission
 pub use advert_watch::Adverts;
 pub use alert::TakeoverAlert;
 pub use authenticator::ReplayState;
-pub use conditions::{Fault, InstanceConditions, Path, ReleasePath};
+pub use conditions::{AwaitedMaster, Fault, InstanceConditions, Path, ReleasePath};
 pub use conflict::{Claimant, Conflict, Difference};
 pub use counters::Counters;
 pub use effect::Effect;

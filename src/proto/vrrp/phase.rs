@@ -81,7 +81,7 @@ pub(super) enum Wait {
     /// After a switchover whose new master has failed, wait until the other backups have had time to become MASTER.
     /// Only those with the lowest priorities wait longer.
     Deferred,
-    /// After releasing the VIPs for a peer that requested the etcd lease, wait for that peer to take over. It may have
+    /// After releasing the VIPs for a preempting peer that does not advertise yet, wait for it to take over. It may have
     /// missed the priority 0 advert, so this covers its master-down interval and its etcd request.
     Challenger,
     /// Wait one advert interval. Applies to an address owner (priority 255) whose start as MASTER is delayed by

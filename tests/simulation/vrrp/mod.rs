@@ -28,6 +28,7 @@ mod preemption;
 mod rejected;
 mod scaling;
 mod service_commands;
+mod service_preemption;
 mod services;
 mod split_brain;
 mod stalled;

@@ -116,8 +116,6 @@ fn three_failures_reach_the_limit_and_count_until_they_expire() {
     }
     lan.run_for(secs(560));
     assert_eq!(holders(&lan), [1], "they count still");
-    // Node 0 then preempts node 1, which loses the VIP before it can stop its services.
-    lan.observer.is_forced = true;
     lan.run_for(secs(60));
     assert_eq!(holders(&lan), [0], "they are forgotten");
 }
@@ -304,7 +302,6 @@ fn a_master_that_is_preempted_while_it_stops_its_services_for_a_fault_enters_fau
     let eth1 = IfName::new("eth1").unwrap();
     lan.set_link(0, &eth1, false).unwrap();
     lan.settle(HOUR).unwrap();
-    lan.observer.is_forced = true;
     lan.set_agent(1, "app", takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
     // Node 0 preempts 3.2 s after its recovery.
     lan.set_link(0, &eth1, true).unwrap();

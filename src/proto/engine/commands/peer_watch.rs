@@ -61,12 +61,9 @@ impl PeerWatch {
         }
     }
 
-    /// Whether the peer's announcements prove that all services of `instance` have started. A plain
-    /// gratuitous ARP or neighbour advertisement proves that only if no service starts after the VIP is added
-    /// (`vip_is_last`).
-    pub(super) fn is_confirmed(&self, instance: InstanceId, vip_is_last: bool) -> bool {
-        let received = |kind| self.announced.contains(&(instance, kind));
-        received(ClaimKind::Ready) || (vip_is_last && received(ClaimKind::Announcement))
+    /// Whether the peer has announced that all services of `instance` have started.
+    pub(super) fn is_confirmed(&self, instance: InstanceId) -> bool {
+        self.announced.contains(&(instance, ClaimKind::Ready))
     }
 
     /// Whether the advertising peer has announced a VIP at all.
@@ -99,12 +96,12 @@ mod tests {
         let mut watch = PeerWatch::default();
         watch.record(WEB, ClaimKind::Announcement);
         assert_eq!(watch.observe(A), Some(PeerChange::Began));
-        assert!(watch.is_confirmed(WEB, true) && !watch.is_confirmed(WEB, false));
+        assert!(watch.has_announcement() && !watch.is_confirmed(WEB));
         assert_eq!(watch.observe(B), Some(PeerChange::Began));
         watch.record(WEB, ClaimKind::Other);
-        assert!(!watch.is_confirmed(WEB, true));
+        assert!(!watch.has_announcement());
         watch.record(WEB, ClaimKind::Ready);
-        assert!(watch.is_confirmed(WEB, false) && !watch.is_confirmed(InstanceId(1), true));
+        assert!(watch.is_confirmed(WEB) && !watch.is_confirmed(InstanceId(1)));
     }
 
     #[test]

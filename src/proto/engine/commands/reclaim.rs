@@ -6,14 +6,10 @@ use vrrpd_model::units::Instant;
 
 use super::message::{AdminOverride, DegradedPeer, TargetOutcome};
 use super::view::{CommandEffect, Unit};
-use crate::takeover::coordinator::TIE_BREAK_DELAY;
 use crate::vrrp::SwitchoverRole;
 
 /// Time for the peer to receive this node's advert and remove the VIPs, before the command returns.
 const SETTLE_TIME: Duration = Duration::from_millis(250);
-
-/// Time for this node's advert to reach the peer and be handled there.
-const TRANSIT_TIME: Duration = Duration::from_millis(20);
 
 /// The last stage of a switchover that is being undone.
 #[derive(Debug)]
@@ -29,55 +25,37 @@ pub(super) struct Reclaim {
 enum Phase {
     /// The peer is removing the VIPs.
     Settling,
-    /// The peer may be running services, and no lease keeps this node from starting them too. They stay stopped here
-    /// until the peer's stop timeouts have expired.
-    AwaitingStop,
-    /// This node is acquiring the lease or starting its services.
+    /// This node is acquiring the lease, waiting for the peer to stop its services, or starting its own.
     Starting,
 }
 
 impl Reclaim {
-    /// Begins to take the VIPs back from a peer that has been MASTER for at most `tenure`.
+    /// Begins to take the VIPs back from a peer.
     pub(super) fn begin(
         now: Instant,
         degraded: Option<DegradedPeer>,
-        tenure: Duration,
         unit: Unit<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
         out.push(unit.set_state(AdminOverride::default()));
         out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming));
         out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
-        let takeovers = unit.takeovers();
-        // A new master starts no service during the tie break.
-        let may_run_twice =
-            !unit.moves_services_by_lease() && tenure.saturating_add(TRANSIT_TIME) > TIE_BREAK_DELAY;
-        if may_run_twice {
-            Self { degraded, phase: Phase::AwaitingStop, until: now + takeovers.time_to_stop() }
-        } else {
-            Self { degraded, phase: Phase::Settling, until: now + SETTLE_TIME }
-        }
+        Self { degraded, phase: Phase::Settling, until: now + SETTLE_TIME }
     }
 
     pub(super) fn deadline(&self) -> Instant {
         self.until
     }
 
-    /// Whether the services must not start on this node yet.
-    pub(super) fn keeps_services_stopped(&self) -> bool {
-        self.phase == Phase::AwaitingStop
-    }
-
     /// Returns the command's outcome once this node holds the VIPs again, or has failed to take them back.
     pub(super) fn advance(&mut self, now: Instant, unit: Unit<'_>) -> Option<TargetOutcome> {
         let takeovers = unit.takeovers();
-        if self.phase != Phase::Starting {
+        if self.phase == Phase::Settling {
             if now < self.until {
                 return None;
             }
             self.phase = Phase::Starting;
-            self.until =
-                now + unit.return_timeout() + takeovers.time_to_restart() + takeovers.time_to_fence();
+            self.until = now + unit.return_timeout() + takeovers.time_to_take_over();
         }
         let is_back = unit.is_fully_up();
         let has_failed = if unit.is_master() { takeovers.is_start_stalled() } else { !unit.needs_lease() };

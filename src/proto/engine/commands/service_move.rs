@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::config::{OnFail, Transport};
+use vrrpd_model::config::Transport;
 use vrrpd_model::units::Instant;
 
 use super::message::{Abort, AdminOverride, TargetOutcome};
@@ -20,8 +20,6 @@ pub(super) struct ServiceMove {
     phase: Phase,
     /// When the command began, which is also the start of the outage.
     since: Instant,
-    /// When this node released the VIP.
-    released_at: Option<Instant>,
     /// When the current phase of the switchover times out.
     until: Instant,
     /// The administrative state to set once the services have moved.
@@ -52,22 +50,14 @@ impl ServiceMove {
         release: bool,
     ) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
-        Self { phase: Phase::Stopping, since: now, released_at: None, until, final_state, force, release }
+        Self { phase: Phase::Stopping, since: now, until, final_state, force, release }
     }
 
     /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
-        let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
+        let until = now + unit.takeovers().time_to_take_over();
         let final_state = AdminOverride::default();
-        Self {
-            phase: Phase::Starting(None),
-            since: now,
-            released_at: None,
-            until,
-            final_state,
-            force: false,
-            release: false,
-        }
+        Self { phase: Phase::Starting(None), since: now, until, final_state, force: false, release: false }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -77,10 +67,6 @@ impl ServiceMove {
     /// Whether the switchover is in the phase in which this node's services must stop.
     pub(super) fn is_stopping(&self) -> bool {
         matches!(self.phase, Phase::Stopping)
-    }
-
-    pub(super) fn released_at(&self) -> Option<Instant> {
-        self.released_at
     }
 
     pub(super) fn is_forced(&self) -> bool {
@@ -121,6 +107,8 @@ impl ServiceMove {
                 is_over.then(|| match abort {
                     Some(abort) => TargetOutcome::RolledBack(abort.clone(), is_up),
                     None if is_up => TargetOutcome::IsMaster,
+                    // The old master has refused the preemption, because one of its services failed to stop.
+                    None if unit.follows_a_master() => unit.stays_backup(now),
                     None => TargetOutcome::NotStarted(unit.takeovers().start_error()),
                 })
             }
@@ -131,10 +119,7 @@ impl ServiceMove {
         let takeovers = unit.takeovers();
         // A node that has lost its link or its lease meanwhile has released the VIP already.
         if unit.is_master() {
-            // A service that a reload has removed does not set `is_blocked`, but may still be running too.
-            let is_blocked =
-                takeovers.is_blocked() || (takeovers.is_stopped() && takeovers.has_failed_stop());
-            if is_blocked && !self.force && !takeovers.can_be_fenced() {
+            if takeovers.cannot_stop() && !self.force && !takeovers.can_be_fenced() {
                 return self.undo(now, unit, Abort::StopFailed(takeovers.stop_error()));
             }
             if !takeovers.is_stopped() {
@@ -150,7 +135,6 @@ impl ServiceMove {
         let state = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
         out.extend(unit.hand_over(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
-        self.released_at = Some(now);
         let is_clean = unit.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
         let is_brief = self.release && self.is_final() && is_clean;
         let brief =
@@ -246,16 +230,11 @@ impl ServiceMove {
     }
 }
 
-/// Whether the peer has confirmed, by gratuitous ARP or neighbour advertisement, that it has started all
-/// services that the switchover moves.
+/// Whether the peer has confirmed, by its readiness announcements, that it has started all services that the
+/// switchover moves.
 fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
-    unit.takeovers().with_services().all(|takeover| {
-        let settings = takeover.services().settings();
-        // Version 0.1.0 sends no readiness announcement in this case.
-        let vip_is_last =
-            settings.below.is_empty() && settings.services().all(|service| service.on_fail != OnFail::Retry);
-        takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot), vip_is_last))
-    })
+    let mut takeovers = unit.takeovers().with_services();
+    takeovers.all(|takeover| takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot))))
 }
 
 /// Whether the new master's gratuitous ARP or neighbour advertisements are expected to reach this node. They

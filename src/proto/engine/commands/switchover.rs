@@ -174,7 +174,7 @@ impl Switchover {
 
     /// Begins to undo a move to a peer, by taking the VIPs back at once.
     pub(super) fn reclaim(mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Self {
-        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, None, Duration::MAX, unit, out));
+        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, None, unit, out));
         self
     }
 
@@ -249,8 +249,9 @@ impl Switchover {
         match &self.stage {
             Stage::Stopping => true,
             Stage::Services(services) => services.is_stopping(),
-            Stage::Reclaiming(reclaim) => reclaim.keeps_services_stopped(),
-            Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning => false,
+            Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning | Stage::Reclaiming(_) => {
+                false
+            }
         }
     }
 
@@ -333,12 +334,10 @@ impl Switchover {
             "({}) handover aborted: {} has priority {}, so its checks are probably failing; taking the VIP back",
             self.name, peer.address, peer.priority
         );
-        let released = self.service_move().and_then(ServiceMove::released_at).unwrap_or(self.since);
-        let tenure = now.since(released).saturating_sub(unit.skew_of(peer));
         if self.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }
-        self.stage = Stage::Reclaiming(Reclaim::begin(now, Some(peer), tenure, unit, out));
+        self.stage = Stage::Reclaiming(Reclaim::begin(now, Some(peer), unit, out));
     }
 
     /// Advances the switchover, and returns its outcome when it is over.

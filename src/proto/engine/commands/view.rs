@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
-use vrrpd_model::units::{Instant, Priority, skew};
+use vrrpd_model::units::{Instant, Priority};
 
 use super::admin::AdminStates;
 use super::message::{AdminOverride, CurrentMaster, DegradedPeer, Failback, TargetOutcome};
@@ -146,14 +146,6 @@ impl<'a> Unit<'a> {
         })
     }
 
-    /// Returns the least time that `peer` needs to become MASTER after this node's priority 0 adverts.
-    pub(super) fn skew_of(self, peer: DegradedPeer) -> Duration {
-        self.settings()
-            .map(|settings| skew(peer.priority, settings.advert_interval))
-            .min()
-            .unwrap_or_default()
-    }
-
     /// Returns the maintenance that an operator has set for one of the instances, if any.
     pub(super) fn maintenance(self) -> Option<&'a AdminOverride> {
         self.ids()
@@ -226,21 +218,10 @@ impl<'a> Unit<'a> {
         self.settings().any(|settings| settings.priority.is_owner())
     }
 
-    /// Returns, for each instance of the sync group, whether it needs an etcd lease to be MASTER.
-    fn lease_needs(self) -> impl Iterator<Item = bool> {
-        let takeovers = self.view.takeovers;
-        self.slots.iter().map(|slot| takeovers.of_member(*slot).is_some_and(TakeoverEntry::needs_lease))
-    }
-
     /// Whether any of the instances needs an etcd lease to be MASTER.
     pub(super) fn needs_lease(self) -> bool {
-        self.lease_needs().any(|needs_lease| needs_lease)
-    }
-
-    /// Whether all services, if there are any, are protected by a lease. Only a lease makes a preempting node wait
-    /// until the peer has stopped its services.
-    pub(super) fn moves_services_by_lease(self) -> bool {
-        !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease)
+        let takeovers = self.view.takeovers;
+        self.slots.iter().any(|slot| takeovers.of_member(*slot).is_some_and(TakeoverEntry::needs_lease))
     }
 
     /// Returns how long this node may need to preempt a peer.
@@ -273,9 +254,7 @@ impl<'a> Unit<'a> {
             AdminState::Maintenance => {
                 info.until.map_or(Failback::MaintenanceOff, Failback::MaintenanceOffOrAt)
             }
-            _ if self.preempts() && outranks_peer && self.moves_services_by_lease() => {
-                Failback::SwitchoverBack
-            }
+            _ if self.preempts() && outranks_peer => Failback::SwitchoverBack,
             _ => Failback::SwitchoverOnPeer,
         }
     }

@@ -247,7 +247,11 @@ impl ProblemView<'_> {
         {
             let view = ServiceView { takeover, status: &status };
             for (service, unmanaged) in &status.services {
-                problems.extend(view.failure(service));
+                if let Some(failure) = view.failure(service) {
+                    problems.push(failure);
+                } else if entry.refuses_preemption() {
+                    problems.extend(view.refusal(service));
+                }
                 if let Some(command) = unmanaged {
                     problems.push(view.unmanaged(&service.name, self.time_of(command), &author(command)));
                 }

@@ -10,6 +10,8 @@ use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
 /// The consequence of a service that keeps a MASTER from adding its VIPs.
 const BLOCKS_VIPS: &str = ", so the VIPs are down";
+const REFUSAL_REMEDY: &str = "Repair the service's stop action or raise its `stop_timeout`. Then run \
+    `vrrpd service NAME cleanup`, which lets the other node take over.";
 const REMOVED_REMEDY: &str = "If a service still runs with its previous settings, stop it by hand. Then run \
     `vrrpd service NAME cleanup` with the name of the `vrrp_takeover`.";
 
@@ -46,6 +48,19 @@ impl ServiceView<'_> {
         let problem =
             Problem::with_secrets(code, ObjectKind::Service, name, since.unwrap_or(Instant::ZERO), &cause);
         Some(if blocks_vips { problem.with_severity(Severity::Critical) } else { problem })
+    }
+
+    /// Returns the problem of a service that runs again after a failed stop, for which this master refuses preemption.
+    pub(super) fn refusal(&self, service: &ServiceStatus) -> Option<Problem> {
+        let name = &service.name;
+        let failure = service.last_failure.as_ref().filter(|_| service.has_stop_failure())?;
+        let summary =
+            format!("Service {name} failed to stop, so this node stays MASTER and refuses preemption");
+        let cause = Redacted::with_detail(summary, &failure.describe());
+
+        let problem =
+            Problem::with_secrets(Code::ServiceStopFailed, ObjectKind::Service, name, failure.at, &cause);
+        Some(problem.with_severity(Severity::Warning).with_remedy(REFUSAL_REMEDY))
     }
 
     /// Returns the problem of an unmanaged service. `author` names the operator and the reason.

@@ -184,7 +184,7 @@ impl Coordinator {
         for entry in &mut self.entries {
             entry.resume_lease(leases, cx);
             let saved = takeovers.iter().find(|saved| saved.name() == entry.name()).cloned();
-            self.resuming.extend(entry.resume_services(cx.now, model, previous, saved, &conditions));
+            self.resuming.extend(entry.resume_services(cx, model, previous, saved, &conditions));
         }
     }
 

@@ -1,16 +1,15 @@
 //! The changes that `vrrp_takeover` blocks request from the VRRP engine.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::LeaseStore;
-use vrrpd_model::units::{Instant, Priority};
+use vrrpd_model::units::Instant;
 
 use crate::takeover::fence::{ConfirmationResult, FenceCommand};
 use crate::takeover::lease::{Query, QueryId, Timeouts};
 use crate::takeover::services::ServiceCommand;
-use crate::vrrp::{Announcement, InstanceId, Slot, TakeoverAlert};
+use crate::vrrp::{Announcement, InstanceId, Peer, Slot, TakeoverAlert};
 
 /// A change that the VRRP engine must make for a `vrrp_takeover` block.
 #[derive(Debug)]
@@ -73,14 +72,16 @@ pub(crate) enum MemberCommand {
     Refresh,
     /// Leave MASTER, because the etcd lease has ended.
     LoseLease,
-    /// Leave MASTER for the higher-priority node that has requested the etcd lease.
-    YieldTo(IpAddr, Priority),
+    /// Send an advert at once, so that a preempting master does not start its services.
+    AnswerChallenger,
+    /// Leave MASTER for the higher-priority node that is preempting this one.
+    YieldTo(Peer),
     /// Leave MASTER, because the services cannot run on this node.
     Resign,
     /// Add the VIPs, because the services that must start before them are running.
     AllowVips,
-    /// Remove the VIPs but keep advertising.
-    WithholdVips,
+    /// Remove the VIPs but keep advertising. The field is the master for which the services are stopping, if any.
+    WithholdVips(Option<Peer>),
     /// Add the VIPs again, so that the kernel applies their new lifetime.
     ReapplyVips,
     /// Run `notify_alert` for an alert that was raised or cleared.

@@ -7,19 +7,19 @@ use std::time::Duration;
 use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_model::units::{Instant, Priority, master_down, skew};
 
+use super::advert_preemption::{AdvertPreemption, Contest};
 use super::effect::{MemberCommand, TakeoverEffect};
-use super::preemption::LeasePreemption;
+use super::lease_preemption::LeasePreemption;
 use super::saved::SavedTakeover;
 use super::session::{EtcdSession, SavedLease, unique_lease_id};
+use super::start_gate::StartGate;
 use super::view::{Context, InstanceView};
 use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
 use crate::takeover::services::{Condition, Goal, ServiceCommand, Takeover};
-use crate::vrrp::{AdminState, Election, InstanceConditions, ResumeState, Slot, State, TakeoverAlert};
-
-/// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
-/// priorities become MASTER at the same time, and the loser must receive the winner's advert first.
-pub(crate) const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
+use crate::vrrp::{
+    AdminState, AwaitedMaster, Election, InstanceConditions, Peer, ResumeState, Slot, State, TakeoverAlert,
+};
 
 /// One step in updating a `vrrp_takeover` block. The effects of each step must be applied to the instances
 /// before the next step runs.
@@ -60,11 +60,12 @@ pub(crate) struct TakeoverEntry {
     session: Option<EtcdSession>,
     /// The state of the etcd lease that was last passed to the VRRP instances.
     applied: AppliedLease,
-    preemption: LeasePreemption,
+    lease_preemption: LeasePreemption,
+    advert_preemption: AdvertPreemption,
     fencing: Option<Fencing>,
     /// Until when the instances have the lowest priority because this node failed to fence a peer.
     fence_penalty_until: Option<Instant>,
-    tie_break: TieBreak,
+    start_gate: StartGate,
     /// The most recent target state of the `vrrp_takeover` block's services: running or stopped.
     target: Goal,
     restrictions: Restrictions,
@@ -79,14 +80,6 @@ struct AppliedLease {
     is_without_etcd: bool,
 }
 
-/// This node's progress in the VRRP election: not MASTER, MASTER but possibly tied with a peer, or the winner.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TieBreak {
-    NotMaster,
-    ContestedUntil(Instant),
-    Won,
-}
-
 /// The restrictions that a `vrrp_takeover` block puts on its instances in the VRRP election.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Restrictions {
@@ -96,6 +89,9 @@ struct Restrictions {
     is_penalized: bool,
     /// The VRRP instances must not become MASTER, because a service has failed recently or is unmanaged.
     abstains: bool,
+    /// The instances have the highest priority, because a service has failed to stop for a preempting master.
+    refuses_preemption: bool,
+    awaited_master: Option<AwaitedMaster>,
 }
 
 impl TakeoverEntry {
@@ -107,10 +103,11 @@ impl TakeoverEntry {
             members,
             session: EtcdSession::new(settings),
             applied: AppliedLease::default(),
-            preemption: LeasePreemption::default(),
+            lease_preemption: LeasePreemption::default(),
+            advert_preemption: AdvertPreemption::default(),
             fencing: None,
             fence_penalty_until: None,
-            tie_break: TieBreak::NotMaster,
+            start_gate: StartGate::default(),
             target: Goal::Stop,
             restrictions: Restrictions::default(),
             was_in_maintenance: false,
@@ -143,7 +140,7 @@ impl TakeoverEntry {
     /// Removes the etcd lease from a `vrrp_takeover` block, and resets the state that depends on the lease.
     pub(super) fn take_session(&mut self) -> Option<EtcdSession> {
         self.applied = AppliedLease::default();
-        self.preemption = LeasePreemption::default();
+        self.lease_preemption = LeasePreemption::default();
         self.fence_penalty_until = None;
         self.session.take()
     }
@@ -212,6 +209,11 @@ impl TakeoverEntry {
         self.services.settings().lease.is_none() && !self.services.is_stopped()
     }
 
+    /// Whether this master refuses to be preempted, because a service failed to stop.
+    pub(crate) fn refuses_preemption(&self) -> bool {
+        self.advert_preemption.is_refusing() || self.lease_preemption.is_refusing(&self.services)
+    }
+
     /// Whether a peer can fence this node: fencing is configured, and the last test of this node's fence agent passed.
     pub(super) fn can_be_fenced(&self) -> bool {
         self.fencing().is_some_and(|fencing| fencing.self_check_problem().is_none())
@@ -240,13 +242,12 @@ impl TakeoverEntry {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let tie_break = if let TieBreak::ContestedUntil(until) = self.tie_break { Some(until) } else { None };
         Instant::earliest(&[
             self.services.deadline(),
             self.session().and_then(EtcdSession::deadline),
             self.fencing().and_then(Fencing::deadline),
             self.fence_penalty_until,
-            tie_break,
+            self.start_gate.deadline(),
         ])
     }
 
@@ -255,6 +256,8 @@ impl TakeoverEntry {
     ///
     /// `is_resuming` is set while the instance continues as MASTER after a restart of the VRRP worker.
     pub(super) fn restrict(&self, member: &Election, is_resuming: bool, conditions: &mut InstanceConditions) {
+        conditions.has_services = self.services.settings().services().next().is_some();
+        conditions.awaited_master = self.restrictions.awaited_master;
         conditions.waiting |= self.restrictions.awaits_cleanup;
         if self.restrictions.is_penalized {
             conditions.priority = Priority::clamped(1);
@@ -264,20 +267,11 @@ impl TakeoverEntry {
             conditions.abstains = self.restrictions.abstains;
             return;
         }
-        if self.services.is_stopped() {
-            return;
+        if !self.services.is_stopped() {
+            defer_leaving(member, is_resuming, conditions);
         }
-
-        // The services stop first. Any other advert, or silence, would let a peer start them meanwhile.
-        if conditions.admin_state == AdminState::Maintenance {
-            conditions.admin_state = AdminState::Ordinary;
-        }
-        if !conditions.faults.is_empty() && conditions.can_advertise() {
-            conditions.faults.clear();
-            conditions.defers_fault = true;
-            if !is_resuming {
-                conditions.priority = member.priority();
-            }
+        if self.restrictions.refuses_preemption {
+            conditions.priority = Priority::OWNER;
         }
     }
 
@@ -308,12 +302,13 @@ impl TakeoverEntry {
     /// name.
     pub(super) fn resume_services(
         &mut self,
-        now: Instant,
+        cx: &Context<'_>,
         model: &Model,
         previous: &[Option<&ResumeState>],
         saved: Option<SavedTakeover>,
         conditions: &HashMap<String, Condition>,
     ) -> Vec<Slot> {
+        let Context { now, view, .. } = *cx;
         let mut masters = self.members.clone();
         masters.retain(|slot| previous[*slot].is_some_and(|state| state.state == State::Master));
         let may_resume = self.session.is_none() || self.applied.valid_until.is_some();
@@ -340,7 +335,12 @@ impl TakeoverEntry {
             awaits_cleanup: !self.services.is_stopped() && !has_vips && !is_withheld,
             is_penalized: self.services.penalty_until().is_some(),
             abstains: self.services.abstains(),
+            ..Restrictions::default()
         };
+        if is_withheld && self.services.is_unstarted() {
+            // The previous VRRP process may have been waiting for another master, whose adverts this one has not seen.
+            self.start_gate = StartGate::closed_until(now, now + self.longest_master_down(view));
+        }
 
         if is_withheld {
             self.members.clone()
@@ -472,7 +472,14 @@ impl TakeoverEntry {
         }
 
         let members = self.members.iter().map(|slot| view.instance(*slot));
-        self.preemption.update(now, lease.challenger(), members, &self.services, can_be_fenced, is_fencing);
+        self.lease_preemption.update(
+            now,
+            lease.challenger(),
+            members,
+            &self.services,
+            can_be_fenced,
+            is_fencing,
+        );
 
         self.advance_lease(self.lease_intent(view), next_id, cx);
         self.advance_probe(next_id, cx);
@@ -563,7 +570,8 @@ impl TakeoverEntry {
         cx: &mut Context<'_>,
     ) -> bool {
         let Context { now, view, .. } = *cx;
-        self.target = self.await_tie_break(now, self.choose_target(is_shutting_down, view));
+        self.follow_other_masters(is_shutting_down, cx);
+        self.target = self.choose_target(is_shutting_down, view);
 
         let is_in_maintenance = self.members.iter().any(|slot| view.is_in_maintenance(*slot));
         if self.was_in_maintenance && !is_in_maintenance {
@@ -587,7 +595,9 @@ impl TakeoverEntry {
         for command in commands {
             let member_command = match command {
                 ServiceCommand::AssignVips => MemberCommand::AllowVips,
-                ServiceCommand::WithholdVips => MemberCommand::WithholdVips,
+                ServiceCommand::WithholdVips => {
+                    MemberCommand::WithholdVips(self.advert_preemption.challenger())
+                }
                 command => {
                     cx.effects.push(TakeoverEffect::Service(command));
                     continue;
@@ -603,39 +613,58 @@ impl TakeoverEntry {
         have_vips_changed
     }
 
+    /// Whether the instances must leave MASTER even if a service fails to stop.
+    fn must_leave(&self, is_shutting_down: bool, view: &dyn InstanceView) -> bool {
+        let is_forced = |slot: &Slot| view.is_in_maintenance(*slot) || view.is_forced_away(*slot);
+        (is_shutting_down && !self.is_rebooting_peer()) || self.members.iter().any(is_forced)
+    }
+
+    /// Follows the other masters, which decide whether the services may start here, and whether they must stop.
+    fn follow_other_masters(&mut self, is_shutting_down: bool, cx: &mut Context<'_>) {
+        let Context { now, view, .. } = *cx;
+        let members: Vec<&Election> =
+            self.members.iter().map(|slot| view.instance(*slot).election()).collect();
+        let has_lease = self.session().is_some_and(|session| !session.lease().is_held_without_etcd());
+        self.start_gate.update(now, &members, has_lease, self.services.settings());
+
+        if !self.is_master(view) {
+            self.advert_preemption = AdvertPreemption::Idle;
+            return;
+        }
+        let contest = Contest {
+            challenger: members.iter().find_map(|member| member.challenger(now)),
+            services: &self.services,
+            ignores_failed_stops: self.can_be_fenced() || self.must_leave(is_shutting_down, view),
+            master_down: self.longest_master_down(view),
+        };
+        let was_challenged = self.advert_preemption.is_challenged();
+        self.advert_preemption.update(now, &contest);
+
+        if self.advert_preemption.is_challenged() && !was_challenged && !self.services.is_stopped() {
+            self.command_members(MemberCommand::AnswerChallenger, cx);
+        }
+    }
+
     fn choose_target(&self, is_shutting_down: bool, view: &dyn InstanceView) -> Goal {
         if !self.is_master(view) {
             return Goal::Stop;
         }
 
-        let may_shut_down = is_shutting_down && !self.is_rebooting_peer();
-        let is_leaving = may_shut_down || self.members.iter().any(|slot| must_leave(*slot, view));
+        let is_preempted =
+            self.lease_preemption.is_in_progress() || self.advert_preemption.challenger().is_some();
+        let has_fault = self.elections(view).any(|member| member.conditions().defers_fault);
         let is_moving =
-            self.preemption.is_in_progress() || self.members.iter().any(|slot| view.is_moving_away(*slot));
+            is_preempted || has_fault || self.members.iter().any(|slot| view.is_moving_away(*slot));
 
-        if is_leaving || (is_moving && self.can_be_fenced()) {
+        if self.must_leave(is_shutting_down, view) || (is_moving && self.can_be_fenced()) {
             Goal::Leave
         } else if is_moving {
             Goal::Move
-        } else if self.is_fencing() || is_shutting_down {
+        } else if self.is_fencing() || is_shutting_down || !self.start_gate.is_open() {
             Goal::Hold
         } else {
             Goal::Run
         }
-    }
-
-    /// Delays the start of services for the first [`TIE_BREAK_DELAY`] as MASTER, in case a peer has become
-    /// MASTER too. An etcd lease rules that out, so it needs no delay.
-    fn await_tie_break(&mut self, now: Instant, target: Goal) -> Goal {
-        let has_lease = self.session().is_some_and(|session| !session.lease().is_held_without_etcd());
-        self.tie_break = match self.tie_break {
-            _ if target == Goal::Stop => TieBreak::NotMaster,
-            TieBreak::NotMaster if !has_lease => TieBreak::ContestedUntil(now + TIE_BREAK_DELAY),
-            TieBreak::ContestedUntil(until) if now < until => self.tie_break,
-            TieBreak::NotMaster | TieBreak::ContestedUntil(_) | TieBreak::Won => TieBreak::Won,
-        };
-
-        if target == Goal::Run && self.tie_break != TieBreak::Won { Goal::Hold } else { target }
     }
 
     /// Updates the priority and eligibility of the instances from the state of their services. Returns
@@ -651,8 +680,11 @@ impl TakeoverEntry {
             awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
             is_penalized: self.services.penalty_until().is_some() || self.fence_penalty_until.is_some(),
             abstains: self.target == Goal::Stop && self.services.abstains(),
+            refuses_preemption: self.advert_preemption.is_refusing(),
+            awaited_master: self.start_gate.awaited_master(),
         };
         let has_changed = self.restrictions != restrictions;
+        let begins_to_refuse = restrictions.refuses_preemption && !self.restrictions.refuses_preemption;
         self.restrictions = restrictions;
 
         // Instances in maintenance or with a deferred fault leave MASTER once the services have stopped.
@@ -661,11 +693,14 @@ impl TakeoverEntry {
         if must_reassess {
             cx.effects.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
         }
+        if begins_to_refuse {
+            self.command_members(MemberCommand::AnswerChallenger, cx);
+        }
         if has_given_up {
             self.command_members(MemberCommand::Resign, cx);
         }
-        let has_yielded = may_leave && self.yield_to_challenger(cx);
-        if must_reassess || has_given_up {
+        let has_yielded = self.yield_to_challenger(may_leave, cx);
+        if must_reassess || has_given_up || has_yielded {
             self.notify_group(cx);
         }
 
@@ -677,15 +712,25 @@ impl TakeoverEntry {
         self.target == Goal::Stop && self.members.iter().any(|slot| is_deferring(*slot, view))
     }
 
-    /// Steps down for a higher-priority node if it still requests the etcd lease. Returns whether the
-    /// instances leave MASTER.
-    fn yield_to_challenger(&mut self, cx: &mut Context<'_>) -> bool {
-        if self.session().and_then(|session| session.lease().challenger()).is_none() {
-            return false;
-        }
-        let Some(challenger) = self.preemption.finish(cx.now) else { return false };
-        self.command_members(MemberCommand::YieldTo(challenger.address, challenger.challenge.priority), cx);
+    /// Steps down for a preempting node, if the services allow that. Returns whether the instances leave MASTER.
+    fn yield_to_challenger(&mut self, may_leave: bool, cx: &mut Context<'_>) -> bool {
+        let has_stopped = may_leave && (self.target == Goal::Leave || self.services.is_clean());
+        let successor = match self.advert_preemption.successor(has_stopped) {
+            None if may_leave => self.take_lease_challenger(cx.now),
+            successor => successor,
+        };
+        let Some(successor) = successor else { return false };
+
+        self.advert_preemption = AdvertPreemption::Idle;
+        self.command_members(MemberCommand::YieldTo(successor), cx);
         true
+    }
+
+    /// Ends the preemption through etcd, and returns the higher-priority node if it still requests the lease.
+    fn take_lease_challenger(&mut self, now: Instant) -> Option<Peer> {
+        self.session()?.lease().challenger()?;
+        let challenger = self.lease_preemption.finish(now)?;
+        Some(Peer { address: challenger.address, priority: challenger.challenge.priority })
     }
 
     fn command_members(&self, command: MemberCommand, cx: &mut Context<'_>) {
@@ -704,6 +749,10 @@ impl TakeoverEntry {
 
     fn is_master(&self, view: &dyn InstanceView) -> bool {
         self.elections(view).any(Election::is_master)
+    }
+
+    fn longest_master_down(&self, view: &dyn InstanceView) -> Duration {
+        self.elections(view).map(master_down_interval).max().unwrap_or_default()
     }
 
     /// Whether the services must wait, because another node may still run them.
@@ -746,11 +795,19 @@ fn node_state(lease: &Lease, services: &Takeover, node: &str, view: &dyn Instanc
     NodeState { lease: confirmed_lease, has_unconfirmed_lease, is_clean: services.is_clean(), failed_stop }
 }
 
-/// Whether a fault, maintenance mode or a forced command requires the instance to leave MASTER.
-fn must_leave(slot: Slot, view: &dyn InstanceView) -> bool {
-    view.instance(slot).election().conditions().defers_fault
-        || view.is_in_maintenance(slot)
-        || view.is_forced_away(slot)
+/// Keeps `member` MASTER despite a fault or maintenance, because its services must stop first. Any other advert, or
+/// silence, would let a peer start them meanwhile.
+fn defer_leaving(member: &Election, is_resuming: bool, conditions: &mut InstanceConditions) {
+    if conditions.admin_state == AdminState::Maintenance {
+        conditions.admin_state = AdminState::Ordinary;
+    }
+    if !conditions.faults.is_empty() && conditions.can_advertise() {
+        conditions.faults.clear();
+        conditions.defers_fault = true;
+        if !is_resuming {
+            conditions.priority = member.priority();
+        }
+    }
 }
 
 /// Whether [`TakeoverEntry::restrict`] is deferring a fault or the maintenance mode of the instance.

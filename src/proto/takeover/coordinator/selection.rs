@@ -61,9 +61,9 @@ impl<'a> Selection<'a> {
         self.takeovers().all(Takeover::is_complete)
     }
 
-    /// Whether a service that failed to stop keeps the remaining services from stopping.
-    pub(crate) fn is_blocked(self) -> bool {
-        self.takeovers().any(Takeover::is_blocked)
+    /// Whether a handover has stopped all that it can, and a service may still run.
+    pub(crate) fn cannot_stop(self) -> bool {
+        self.takeovers().any(Takeover::cannot_stop)
     }
 
     /// Whether a service failed to stop and may still run here.
@@ -169,8 +169,14 @@ impl<'a> Selection<'a> {
         self.entries().map(|entry| entry.services().settings().longest_stop()).sum()
     }
 
+    /// Returns the longest time from becoming MASTER until every service runs. A preempted master first stops its
+    /// services, and a failed one is fenced.
+    pub(crate) fn time_to_take_over(self) -> Duration {
+        self.time_to_stop() + self.time_to_fence() + self.time_to_restart()
+    }
+
     /// Returns the longest time that probing, stopping and starting every service can take.
-    pub(crate) fn time_to_restart(self) -> Duration {
+    fn time_to_restart(self) -> Duration {
         let probes: Duration = self.services().map(|service| service.timeout + KILL_TIMEOUT).sum();
         probes + self.time_to_start_or_resign()
     }

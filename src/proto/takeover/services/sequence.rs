@@ -183,6 +183,24 @@ impl Takeover {
         !self.ignores_failed_stops() && self.services.iter().any(Service::is_stuck)
     }
 
+    /// Whether a handover has stopped all that it can, and a service may still run. Unlike [`Self::is_blocked`], this
+    /// includes a service that a reload has removed.
+    pub fn cannot_stop(&self) -> bool {
+        self.is_blocked() || (self.is_stopped() && self.has_failed_stop())
+    }
+
+    /// Whether a stop has failed, and `vrrpd service NAME cleanup` has not cleared that failure.
+    pub fn awaits_cleanup(&self) -> bool {
+        self.has_failed_stop() || self.statuses().any(|status| status.has_stop_failure())
+    }
+
+    /// Whether the services have yet to start: none has run, or begun to start, since they were last stopped.
+    pub fn is_unstarted(&self) -> bool {
+        let is_unstarted =
+            |service: &Service| matches!(service.condition(), Condition::Stopped | Condition::Unknown);
+        self.running_call().is_none() && self.all().all(is_unstarted)
+    }
+
     /// Whether the node leaves MASTER even if a service fails to stop. It does when it cannot stay MASTER, or when the
     /// next master will fence it.
     fn ignores_failed_stops(&self) -> bool {

@@ -25,6 +25,13 @@ pub struct ServiceStatus {
     pub retry_at: Option<Instant>,
 }
 
+impl ServiceStatus {
+    /// Whether the service's latest failure was a failed stop, which `vrrpd service NAME cleanup` has not cleared.
+    pub fn has_stop_failure(&self) -> bool {
+        self.last_failure.as_ref().is_some_and(|failure| failure.task == Task::Stop)
+    }
+}
+
 /// The state of a service on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServiceState {

@@ -54,6 +54,8 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
         faults: Vec::new(),
         defers_fault: false,
         abstains: false,
+        has_services: false,
+        awaited_master: None,
         waiting: false,
         priority: settings.priority,
         admin_state: AdminState::Ordinary,

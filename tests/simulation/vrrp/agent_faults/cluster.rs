@@ -12,7 +12,7 @@ use vrrpd_simulate::lan::{AgentBehavior, HostState, Interface, Lan, Machine};
 
 use super::events::{Approach, Change, Event, Loader, TASKS, Target};
 use super::invariants::{Invariants, Rule, sole_active_node};
-use super::layout::{Layout, TRACKED_FILE};
+use super::layout::{Layout, TRACKED_FILE, WEIGHTED_FILE};
 use super::preview::preview;
 use super::rollout::{Instruction, Rollout};
 use super::settings::{Edit, Protection, Revision, Settings, own_address};
@@ -81,6 +81,7 @@ impl<'a> Cluster<'a> {
             Change::RemoveVip => lan.remove_address(node, address(51)).unwrap(),
             Change::TrackScript { passes } => lan.set_check(node, "check", passes).unwrap(),
             Change::TrackFile { passes } => lan.set_file(node, TRACKED_FILE, i32::from(!passes)).unwrap(),
+            Change::WeightedFile { passes } => lan.set_file(node, WEIGHTED_FILE, i32::from(!passes)).unwrap(),
             Change::Command(task) => self.send(node, task, vec![self.settings[node].takeover().to_owned()]),
             Change::Edit(edit, loader, approach) => self.begin_edit(node, edit, loader, approach),
             Change::KillDaemon => lan.kill_daemon(node).unwrap(),
@@ -191,6 +192,7 @@ impl<'a> Cluster<'a> {
             | Change::RemoveVip
             | Change::TrackScript { .. }
             | Change::TrackFile { .. }
+            | Change::WeightedFile { .. }
             | Change::PowerLoss => true,
             Change::ServiceExits(service) => host.is_running(service),
             // The operator finishes one task before the next.
@@ -227,6 +229,7 @@ impl<'a> Cluster<'a> {
             Change::FenceAgents(AgentBehavior::Works),
             Change::TrackScript { passes: true },
             Change::TrackFile { passes: true },
+            Change::WeightedFile { passes: true },
         ];
         for node in 0..self.layout.nodes() {
             for change in repairs {
@@ -242,7 +245,10 @@ impl<'a> Cluster<'a> {
             let now = self.lan.now();
             let active = sole_active_node(self.lan.hosts());
             stable = stable.filter(|(node, _)| Some(*node) == active).or(active.map(|node| (node, now)));
+            let is_answering = (0..self.layout.nodes()).any(|node| self.lan.observer.has_open_command(node));
             match stable {
+                // `switchover --back` waits long for a takeover that a changed priority has cancelled.
+                Some(_) if is_answering && now < deadline => {}
                 Some((_, since)) if now.since(since) >= stable_for => {
                     return self.lan.observer.finish();
                 }

@@ -43,6 +43,10 @@ pub(super) enum Change {
     TrackFile {
         passes: bool,
     },
+    /// Changes the tracked file that has a weight. Only layouts with preemption track it.
+    WeightedFile {
+        passes: bool,
+    },
     Command(Command),
     Edit(Edit, Loader, Approach),
     Upgrade,
@@ -131,6 +135,7 @@ impl Change {
         match self {
             Self::TrackScript { passes: false } => Some(Self::TrackScript { passes: true }),
             Self::TrackFile { passes: false } => Some(Self::TrackFile { passes: true }),
+            Self::WeightedFile { passes: false } => Some(Self::WeightedFile { passes: true }),
             Self::Command(Command::EnterMaintenance { .. }) => Some(Self::Command(Command::LeaveMaintenance)),
             Self::Shutdown | Self::PowerLoss | Self::KillDaemon => Some(Self::Start),
             _ => None,
@@ -139,14 +144,33 @@ impl Change {
 }
 
 /// Generates faults and commands. It draws from only a few kinds, so that rare combinations recur in one run.
-pub(super) fn faults(random: &mut Random, layout: &Layout) -> Schedule {
-    let kinds: Vec<usize> = (0..3 + random.below(10)).map(|_| random.below(KINDS)).collect();
-    schedule(random, layout, |random| Change::random(pick(random, &kinds), random, layout))
+pub(super) fn faults(random: &mut Random) -> (Layout, Schedule) {
+    let layout = Layout::random(random);
+    let kinds = some_kinds(random);
+    let schedule = schedule(random, &layout, |random| Change::random(pick(random, &kinds), random, &layout));
+    (layout, schedule)
+}
+
+/// Like [`faults`], for nodes that preempt, and with more of the events after which they do.
+pub(super) fn preemptions(random: &mut Random) -> (Layout, Schedule) {
+    let layout = Layout::random(random).with_preemption(random);
+    let kinds = some_kinds(random);
+    let schedule = schedule(random, &layout, |random| match random.below(8) {
+        0 | 1 => Change::WeightedFile { passes: random.chance(300) },
+        2 => pick(random, &[Change::Command(Command::Return), Change::Command(Command::LeaveMaintenance)]),
+        _ => Change::random(pick(random, &kinds), random, &layout),
+    });
+    (layout, schedule)
+}
+
+fn some_kinds(random: &mut Random) -> Vec<usize> {
+    (0..3 + random.below(10)).map(|_| random.below(KINDS)).collect()
 }
 
 /// Generates edits among upgrades, crashes and handovers. All agents work, so no failure excuses a violation.
-pub(super) fn edits(random: &mut Random, layout: &Layout) -> Schedule {
-    schedule(random, layout, |random| match random.below(16) {
+pub(super) fn edits(random: &mut Random) -> (Layout, Schedule) {
+    let layout = Layout::random(random);
+    let schedule = schedule(random, &layout, |random| match random.below(16) {
         0 => Change::Upgrade,
         1 | 2 => Change::KillWorker(random.up_to(ms(300))),
         3 => pick(random, &[Change::KillSupervisor, Change::KillStoreProcess]),
@@ -158,7 +182,8 @@ pub(super) fn edits(random: &mut Random, layout: &Layout) -> Schedule {
             pick(random, &[Loader::Reload, Loader::Reload, Loader::Upgrade]),
             pick(random, &[Approach::Blind, Approach::Blind, Approach::Procedure]),
         ),
-    })
+    });
+    (layout, schedule)
 }
 
 fn schedule(random: &mut Random, layout: &Layout, draw: impl Fn(&mut Random) -> Change) -> Schedule {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_control::{Outcome, outcome_of};
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, Preemption};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, OperatorAction as Command, OperatorReply, TargetOutcome};
 use vrrpd_proto::plan::Plan;
@@ -19,7 +19,7 @@ use super::layout::{AGENT_TIMEOUT, Layout};
 use super::log;
 use super::notifications::Notifications;
 use super::preview::Predicted;
-use super::settings::SECOND;
+use super::settings::{Edit, Revision, SECOND};
 use crate::vrrp::harness::conf::{ms, secs};
 use crate::vrrp::harness::models::address;
 
@@ -37,8 +37,8 @@ const TRACE_LINES: usize = 150;
 /// The invariants that a simulated cluster with services must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rule {
-    /// Invariant: a service runs on at most one node, except after a failed stop without fencing, or one that
-    /// [`StopFault::is_forgotten`].
+    /// Invariant: a service runs on at most one node, except after a failed stop that [`StopFault::is_forgotten`], or
+    /// one without fencing on a node that had to leave MASTER.
     RunsOnce,
     /// Invariant: if a failed stop leaves a service running on two nodes, an alert is raised.
     FailedStopIsReported,
@@ -107,6 +107,8 @@ pub(super) struct Invariants {
     /// Whether a service has exited or a resource agent has been made to fail during this run.
     has_service_faults: bool,
     is_fencing_justified: bool,
+    /// The nodes that may leave MASTER despite a failed stop: after a shutdown, `--force` or the removal of a service.
+    forced_out: BTreeSet<usize>,
     /// The nodes that have lost power or all their processes, and have not started a service since.
     crashed: BTreeSet<usize>,
     notifications: Vec<Notifications>,
@@ -158,6 +160,17 @@ impl Invariants {
             Change::PowerLoss | Change::KillDaemon => {
                 self.crashed.insert(node);
             }
+            Change::Shutdown
+            | Change::KillSupervisor
+            | Change::Command(
+                Command::ForceSwitchOver { .. } | Command::EnterMaintenance { force: true, .. },
+            ) => {
+                self.forced_out.insert(node);
+            }
+            Change::Edit(Edit::Services(Revision::Without(_) | Revision::Params(_)), ..) => {
+                self.forced_out.insert(node);
+                return;
+            }
             // These must not interrupt anything by themselves.
             Change::Edit(..) | Change::Upgrade | Change::KillWorker(_) | Change::KillStoreProcess => return,
             _ => {}
@@ -196,7 +209,7 @@ impl Invariants {
             && self.commands.is_empty()
             && self.disturbed_at.is_none_or(|at| now.since(at) > REACTION_LIMIT)
             && hosts.iter().all(is_quiet)
-            && sole_active_node(hosts).is_some()
+            && sole_active_node(hosts).is_some_and(|active| !may_be_preempted(&hosts[active], hosts))
     }
 
     pub(super) fn check_notifications(&self, hosts: &[Host]) {
@@ -327,7 +340,8 @@ impl Invariants {
         for &service in self.services {
             let is_excused = |node: usize| {
                 let fault = self.stop_faults.get(&(node, service)).filter(|fault| fault.has_failed);
-                fault.is_some_and(|fault| fault.is_forgotten || !has_fence(&step.hosts[node]))
+                let may_abandon = self.forced_out.contains(&node) && !has_fence(&step.hosts[node]);
+                fault.is_some_and(|fault| fault.is_forgotten || may_abandon)
             };
             let nodes = (0..step.hosts.len()).filter(|node| is_active(&step.hosts[*node], service));
             if nodes.filter(|node| !is_excused(*node)).count() > 1 {
@@ -443,6 +457,13 @@ pub(super) fn sole_active_node(hosts: &[Host]) -> Option<usize> {
         has_vips(host) && host.model().takeovers[0].services().all(|one| host.is_running(&one.name))
     };
     hosts.iter().position(has_all).filter(|_| hosts.iter().filter(has_any).count() == 1)
+}
+
+/// Whether another node with preemption has a higher priority than `master`.
+fn may_be_preempted(master: &Host, hosts: &[Host]) -> bool {
+    let priority = |host: &Host| Some(host.engine()?.instances().next()?.election().priority());
+    master.model().instances[0].preemption != Preemption::Never
+        && hosts.iter().any(|host| priority(host) > priority(master))
 }
 
 /// Returns the VIPs that belong to the services.

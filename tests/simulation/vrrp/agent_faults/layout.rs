@@ -16,7 +16,10 @@ use crate::vrrp::harness::models::{fenced, instance, model};
 /// Timeout of every agent action. Longer than the master down interval and the lease TTL.
 pub(super) const AGENT_TIMEOUT: Duration = secs(10);
 pub(super) const TRACKED_FILE: &str = "/run/standby";
+/// Lowers any priority of a layout below all others, except the address owner's.
+pub(super) const WEIGHTED_FILE: &str = "/run/degraded";
 const SERVICES: [&str; 3] = ["fs", "db", "app"];
+const NOPREEMPT: &str = "state BACKUP\nnopreempt\n";
 /// The lease and the fencing of each node.
 static FENCED: LazyLock<[VrrpTakeover; 3]> =
     LazyLock::new(|| [0, 1, 2].map(|node| fenced(node, 100).takeovers.remove(0)));
@@ -25,6 +28,8 @@ static FENCED: LazyLock<[VrrpTakeover; 3]> =
 #[derive(Debug)]
 pub(super) struct Layout {
     priorities: &'static [u8],
+    /// The lines that decide whether and when the instances preempt.
+    preemption: &'static str,
     initial: Settings,
     service_count: usize,
     /// How many services start before the VIP.
@@ -57,6 +62,7 @@ impl Layout {
             [&[200, 100], &[200, 100], &[100, 100], &[200, 150, 100], &[200, 100, 100]];
         Self {
             priorities: pick(random, &priorities),
+            preemption: NOPREEMPT,
             initial: Settings::new(
                 if random.chance(300) { Members::Grouped } else { Members::Single },
                 pick(random, &[Protection::None, Protection::None, Protection::Lease, Protection::Fence]),
@@ -67,6 +73,16 @@ impl Layout {
             retried: Some(pick(random, &SERVICES[..service_count])).filter(|_| random.chance(200)),
             network_seed: random.draw(),
         }
+    }
+
+    /// Lets the nodes preempt, and gives them a tracked file with a weight. An address owner becomes MASTER at its start.
+    pub(super) fn with_preemption(mut self, random: &mut Random) -> Self {
+        self.preemption =
+            pick(random, &["state BACKUP\n", "state BACKUP\n", "state BACKUP\npreempt_delay 2\n"]);
+        if self.initial.protection() == Protection::None && random.chance(200) {
+            self.priorities = &[255, 100];
+        }
+        self
     }
 
     pub(super) fn nodes(&self) -> usize {
@@ -95,12 +111,19 @@ impl Layout {
 
     pub(super) fn model(&self, node: usize, settings: Settings) -> Model {
         let priority = self.priorities[node];
-        let tracking = "track_script {\ncheck\n}\ntrack_file {\nstandby\n}";
         let mut text = format!(
             "vrrp_script check {{\nscript /bin/true\ninterval 1\nfall 1\nrise 1\n}}\n\
              track_file standby {{\nfile {TRACKED_FILE}\nweight 0\n}}\n"
         );
-        text += &settings.instances(priority, (0..self.nodes()).filter(|peer| *peer != node), tracking);
+        let mut lines = if priority == 255 { "state MASTER\n" } else { self.preemption }.to_owned();
+        // The members of a sync group must have their priorities in the same order, so all of them track the weight.
+        if self.preemption != NOPREEMPT && priority != 255 {
+            text += &format!("track_file degraded {{\nfile {WEIGHTED_FILE}\nweight -120\n}}\n");
+            lines += "track_file {\ndegraded\n}\n";
+        }
+        let tracking = "track_script {\ncheck\n}\ntrack_file {\nstandby\n}";
+        let peers = (0..self.nodes()).filter(|peer| *peer != node);
+        text += &settings.instances(priority, peers, lines, tracking);
         let mut model = parse(text);
         let mut takeover = self.takeover();
         settings.takeover().clone_into(&mut takeover.name);

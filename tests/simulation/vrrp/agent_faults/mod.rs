@@ -1,4 +1,4 @@
-//! Services under random agent faults, edits, commands and process crashes, on a healthy network with `nopreempt`.
+//! Services under random agent faults, edits, commands and process crashes, on a healthy network.
 //!
 //! A seed determines the cluster and the events. A violation prints the seed, the fewest events that still
 //! cause it, and a trace of that run. `leases.rs` and `fences.rs` cover network faults.
@@ -43,7 +43,7 @@ const STABLE_WITHOUT_BACKOFF: Duration = secs(15);
 
 /// A sequence of faults and commands, each with the time that passes after it.
 type Schedule = Vec<(Event, Duration)>;
-type Generator = fn(&mut Random, &Layout) -> Schedule;
+type Generator = fn(&mut Random) -> (Layout, Schedule);
 
 fn run(layout: &Layout, schedule: &Schedule, is_traced: bool) -> Result<(), Violation> {
     let result = catch_unwind(|| {
@@ -78,16 +78,9 @@ fn minimize(layout: &Layout, mut schedule: Schedule, rule: Rule) -> Schedule {
     schedule
 }
 
-fn scenario(generate: Generator, seed: u64) -> (Layout, Schedule) {
-    let mut random = Random::new(seed);
-    let layout = Layout::random(&mut random);
-    let schedule = generate(&mut random, &layout);
-    (layout, schedule)
-}
-
 /// Shrinks the random scenario `seed` to the fewest events that still violate `rule`, and returns its trace.
 fn explain(generate: Generator, seed: u64, rule: Rule) -> String {
-    let (layout, schedule) = scenario(generate, seed);
+    let (layout, schedule) = generate(&mut Random::new(seed));
     let schedule = minimize(&layout, schedule, rule);
     let violation = log::capture(|| run(&layout, &schedule, true)).unwrap_err();
     format!("SEED={seed} {layout:?}\n{}\n{rule:?}: {}", violation.trace.join("\n"), violation.detail)
@@ -98,7 +91,7 @@ fn check(generate: Generator, seeds: impl Iterator<Item = u64> + Clone + Sync) {
     let failures: Mutex<BTreeMap<Rule, BTreeSet<u64>>> = Mutex::default();
     let run_share = |index| {
         for seed in seeds.clone().skip(index).step_by(threads) {
-            let (layout, schedule) = scenario(generate, seed);
+            let (layout, schedule) = generate(&mut Random::new(seed));
             if let Err(violation) = run(&layout, &schedule, false) {
                 failures.lock().unwrap().entry(violation.rule).or_default().insert(seed);
             }
@@ -122,6 +115,11 @@ fn check(generate: Generator, seeds: impl Iterator<Item = u64> + Clone + Sync) {
 #[test]
 fn a_service_never_runs_twice_commands_report_the_truth_and_one_node_recovers() {
     check(events::faults, seeds(DEFAULT_SEEDS));
+}
+
+#[test]
+fn a_service_never_runs_twice_when_nodes_preempt_each_other() {
+    check(events::preemptions, seeds(DEFAULT_SEEDS));
 }
 
 #[test]

@@ -132,15 +132,15 @@ impl Settings {
         if self.is_instance_renamed { "web" } else { "VI" }
     }
 
-    /// Returns the `vrrp_instance` and `vrrp_sync_group` blocks. The first instance gets the lines `tracking`.
+    /// Returns the `vrrp_instance` and `vrrp_sync_group` blocks. All instances get `lines`, and the first one `tracking`.
     pub(super) fn instances(
         self,
         priority: u8,
         peers: impl Iterator<Item = usize>,
+        mut lines: String,
         tracking: &str,
     ) -> String {
         let interface = format!("eth{}", self.segment);
-        let mut lines = "state BACKUP\nnopreempt\n".to_owned();
         if self.has_vmac {
             lines += "use_vmac\nvmac_xmit_base\n";
         }
@@ -157,7 +157,9 @@ impl Settings {
         }
         if self.members == Members::Grouped {
             let (group, first) = (self.takeover(), self.first());
-            text += &format!("vrrp_sync_group {group} {{\ngroup {{\n{first}\n{SECOND}\n}}\n}}\n");
+            text += &format!(
+                "vrrp_sync_group {group} {{\ngroup {{\n{first}\n{SECOND}\n}}\nsync_group_tracking_weight\n}}\n"
+            );
         }
         text
     }

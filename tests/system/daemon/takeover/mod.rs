@@ -11,5 +11,6 @@ mod leases;
 mod random_faults;
 pub(crate) mod real_agents;
 mod service_commands;
+mod service_preemption;
 pub(crate) mod services;
 mod three_nodes;

@@ -15,7 +15,7 @@ use crate::harness::script::executable;
 
 const ADDRESS: &str = "10.0.0.100/24";
 /// How long a test waits for a result. It covers a VRRP election and the timeouts of hung resource agents.
-const LIMIT: Duration = Duration::from_secs(20);
+pub(super) const LIMIT: Duration = Duration::from_secs(20);
 
 /// The test agent `agent.sh`, with a directory per node in which it logs its calls.
 pub(crate) struct Agents {
@@ -123,10 +123,10 @@ fn services_start_before_the_vip_is_added_and_stop_before_a_takeover() {
     lab.wait(LIMIT, "node 1 has ended", || first.exit_status().is_some());
     assert_eq!(first.exit_status().unwrap().code(), Some(0));
 
-    // Node 1 returns and preempts node 2, which stops its services after it has lost the VIP.
+    // Node 1 returns and preempts node 2, which stops its services in order.
     first.restart();
     lab.wait(LIMIT, "node 1 holds the VIP again", || agents.is_active(&first, 1) && !agents.runs(2, "fs"));
-    assert_eq!(agents.calls(2), "stop app without, stop fs without");
+    assert_eq!(agents.calls(2), "stop app with, stop fs without");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::{Instant, Priority};
 
 use crate::takeover::lease::Challenger;
-use crate::takeover::services::{Takeover, Task};
+use crate::takeover::services::Takeover;
 use crate::vrrp::{Instance, State};
 
 /// Minimum time that a previously preempted node stays MASTER before it can be preempted again. It keeps an
@@ -46,6 +46,11 @@ impl LeasePreemption {
         self.challenger.is_some()
     }
 
+    /// Whether preemption is refused, because a service failed to stop in an earlier attempt.
+    pub(super) fn is_refusing(&self, takeover: &Takeover) -> bool {
+        self.is_blocked && takeover.awaits_cleanup()
+    }
+
     /// Begins, continues or cancels the preemption of this node, given the `request` that a higher-priority
     /// node has written to etcd.
     ///
@@ -75,7 +80,7 @@ impl LeasePreemption {
         }
 
         let Some(request) = request else { return };
-        self.is_blocked = self.is_blocked && has_stop_failure(takeover);
+        self.is_blocked = self.is_refusing(takeover);
         if (self.is_blocked || takeover.has_failed_stop()) && !can_be_fenced {
             return;
         }
@@ -106,8 +111,7 @@ impl LeasePreemption {
         let name = &takeover.settings().name;
         let address = challenger.request.address;
 
-        let is_stuck = takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop());
-        if is_stuck && !can_be_fenced {
+        if takeover.cannot_stop() && !can_be_fenced {
             warn!(
                 "({name}) refusing preemption by {address}: a service failed to stop; staying MASTER until \
                  `vrrpd service NAME cleanup` or a switchover"
@@ -139,10 +143,4 @@ fn is_from_higher_priority_peer<'a>(
 ) -> bool {
     own.is_some_and(|own| request.challenge.priority > own)
         && members.all(|member| member.election().source() != Some(request.address))
-}
-
-/// Whether a service's most recent failure was a failure to stop, and `vrrpd service NAME cleanup` has not
-/// cleared it.
-fn has_stop_failure(takeover: &Takeover) -> bool {
-    takeover.statuses().filter_map(|status| status.last_failure).any(|failure| failure.task == Task::Stop)
 }
