@@ -202,6 +202,20 @@ fn a_node_that_finds_no_master_starts_after_the_tie_break() {
 }
 
 #[test]
+fn a_hung_probe_of_the_backup_delays_no_takeover() {
+    let mut cluster = Cluster::new(&[50, 100]);
+    cluster.lan.start(0).unwrap();
+    cluster.expect_active(STANDBY);
+    cluster.lan.set_agent(0, "fs", Task::Probe, AgentBehavior::Hangs).unwrap();
+    cluster.run_until(|one| one.lan.hosts()[0].agent_actions().eq([("fs", Task::Probe)]));
+    cluster.lan.crash(STANDBY).unwrap();
+
+    let elected_at = cluster.run_until(|one| !one.masters().is_empty());
+    let started_at = cluster.run_until(|one| one.is_calling(0, Task::Start));
+    assert!(started_at.since(elected_at) <= ms(110));
+}
+
+#[test]
 fn the_services_start_one_master_down_interval_after_the_old_master_has_died() {
     let mut cluster = Cluster::in_failback();
     cluster.lan.run_for(secs(2));

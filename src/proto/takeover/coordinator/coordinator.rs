@@ -342,8 +342,8 @@ impl Coordinator {
     /// Passes the result of a resource agent or fence agent to the component that started it. The result is
     /// dropped if a reload has removed that component.
     pub(crate) fn handle_call_result(&mut self, now: Instant, id: CallId, result: CallResult) {
-        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.services().has_call(id)) {
-            entry.services_mut().handle_exit(now, id, result);
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.has_call(id)) {
+            entry.handle_exit(now, id, result);
             self.is_dirty = true;
         } else if let CallResult::Ended(outcome, _) = result {
             for (id, outcome) in self.fence_calls.handle_exit(id, outcome) {

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use tracing::warn;
 use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_model::units::{Instant, Priority, master_down, skew};
 
@@ -16,7 +17,9 @@ use super::start_gate::StartGate;
 use super::view::{Context, InstanceView};
 use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
-use crate::takeover::services::{Condition, Goal, ServiceCommand, Takeover};
+use crate::takeover::services::{
+    CallId, CallResult, Condition, Goal, ServiceCommand, StandbyProbes, Takeover,
+};
 use crate::vrrp::{
     AdminState, AwaitedMaster, Election, InstanceConditions, Peer, ResumeState, Slot, State, TakeoverAlert,
 };
@@ -55,6 +58,7 @@ impl TakeoverStep {
 #[derive(Debug)]
 pub(crate) struct TakeoverEntry {
     services: Takeover,
+    standby_probes: StandbyProbes,
     /// The slots of the VRRP instances that belong to this `vrrp_takeover` block.
     members: Vec<Slot>,
     session: Option<EtcdSession>,
@@ -100,6 +104,7 @@ impl TakeoverEntry {
     pub(super) fn new(settings: &VrrpTakeover, members: Vec<Slot>, has_vips: bool) -> Self {
         let mut entry = Self {
             services: Takeover::new(settings.clone(), has_vips, |_| Condition::Unknown),
+            standby_probes: StandbyProbes::default(),
             members,
             session: EtcdSession::new(settings),
             applied: AppliedLease::default(),
@@ -244,6 +249,7 @@ impl TakeoverEntry {
     pub(super) fn deadline(&self) -> Option<Instant> {
         Instant::earliest(&[
             self.services.deadline(),
+            self.standby_probes.deadline(),
             self.session().and_then(EtcdSession::deadline),
             self.fencing().and_then(Fencing::deadline),
             self.fence_penalty_until,
@@ -586,7 +592,39 @@ impl TakeoverEntry {
         self.services.poll(now, self.target, next_call, &mut commands);
         *is_dirty |= is_due || !commands.is_empty() || self.services.left_running().count() != left_running;
 
-        self.forward_service_commands(commands, cx)
+        // In maintenance, the operator may run a service by hand.
+        let is_standby = self.target == Goal::Stop && !is_in_maintenance && !is_shutting_down;
+        let stopped = if is_standby && self.services.is_idle() {
+            self.services.stopped_with_monitor()
+        } else {
+            Vec::new()
+        };
+        let mut probes = Vec::new();
+        self.standby_probes.poll(now, &stopped, next_call, &mut probes);
+
+        // A probe is killed before the next action on its service begins.
+        probes.append(&mut commands);
+        self.forward_service_commands(probes, cx)
+    }
+
+    /// Whether `id` identifies a call of one of the block's resource agents.
+    pub(super) fn has_call(&self, id: CallId) -> bool {
+        self.services.has_call(id) || self.standby_probes.has_call(id)
+    }
+
+    /// Processes the result of a resource agent. A service that is found running on a backup is probed again, as at
+    /// startup, and then stopped.
+    pub(super) fn handle_exit(&mut self, now: Instant, id: CallId, result: CallResult) {
+        if self.services.has_call(id) {
+            self.services.handle_exit(now, id, result);
+        } else if let Some(service) = self.standby_probes.handle_exit(now, id, result) {
+            let takeover = &self.services.settings().name;
+            warn!(
+                "({takeover}) service {} is running although this node is not MASTER; stopping it",
+                service.name
+            );
+            self.services.verify(now);
+        }
     }
 
     /// Turns the commands of the services into effects. Returns whether the VIPs must be added or removed.

@@ -6,6 +6,7 @@ mod failures;
 pub mod ocf;
 mod sequence;
 mod service;
+mod standby;
 mod status;
 mod timeout;
 
@@ -16,6 +17,7 @@ use std::time::Duration;
 pub use sequence::{FailureRecord, Goal, ServiceError, Takeover};
 use serde::{Deserialize, Serialize};
 pub use service::Condition;
+pub use standby::StandbyProbes;
 pub use status::{Failure, FailureCause, ServiceState, ServiceStatus};
 pub(crate) use timeout::CallTimeout;
 use vrrpd_model::config::VrrpService;

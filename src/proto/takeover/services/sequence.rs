@@ -384,6 +384,17 @@ impl Takeover {
         }
     }
 
+    /// Returns the services that are stopped, and whose agents can report that they no longer are.
+    pub fn stopped_with_monitor(&self) -> Vec<Arc<VrrpService>> {
+        let mut stopped = Vec::new();
+        for service in &self.services {
+            if service.is_managed() && !service.may_run() && !service.settings().interval.is_zero() {
+                stopped.push(service.settings().clone());
+            }
+        }
+        stopped
+    }
+
     /// Checks at once that each service is in its recorded state.
     pub fn verify(&mut self, now: Instant) {
         self.services.iter_mut().for_each(|service| service.verify(now));

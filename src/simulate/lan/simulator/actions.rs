@@ -232,7 +232,7 @@ impl<W: Observer> Lan<W> {
     }
 
     fn perform_service(&mut self, host: usize, command: &ServiceCommand) {
-        if !matches!(command, ServiceCommand::Call(_, _, Task::Monitor)) {
+        if !matches!(command, ServiceCommand::Call(_, _, Task::Monitor | Task::Probe)) {
             self.changed = self.now;
         }
         let worker = self.hosts[host].worker;

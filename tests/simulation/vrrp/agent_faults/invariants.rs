@@ -203,7 +203,7 @@ impl Invariants {
         let is_quiet = |host: &Host| {
             host.state() != HostState::WorkerDead
                 && !host.engine().is_some_and(Engine::is_reloading)
-                && host.agent_actions().all(|(_, task)| task == Task::Monitor)
+                && host.agent_actions().all(|(_, task)| task == Task::Monitor || is_standby_probe(host, task))
         };
         !self.has_service_faults
             && self.commands.is_empty()
@@ -457,6 +457,10 @@ pub(super) fn sole_active_node(hosts: &[Host]) -> Option<usize> {
         has_vips(host) && host.model().takeovers[0].services().all(|one| host.is_running(&one.name))
     };
     hosts.iter().position(has_all).filter(|_| hosts.iter().filter(has_any).count() == 1)
+}
+
+fn is_standby_probe(host: &Host, task: Task) -> bool {
+    task == Task::Probe && state(host) != Some(State::Master)
 }
 
 /// Whether another node with preemption has a higher priority than `master`.

@@ -130,6 +130,21 @@ fn services_start_before_the_vip_is_added_and_stop_before_a_takeover() {
 }
 
 #[test]
+fn a_backup_stops_a_service_that_is_started_by_hand_unless_it_is_unmanaged() {
+    let (lab, agents) = (Lab::new(2), Agents::new());
+    let [first, second] = agents.pair(&lab, "");
+    agents.set_flag(2, "fs.runs");
+    lab.wait(LIMIT, "node 2 has stopped the service", || !agents.runs(2, "fs"));
+    assert_eq!(agents.calls(2), "stop fs without");
+    assert_eq!(second.count_log("service fs is running although this node is not MASTER"), 1);
+
+    assert_eq!(run_command(&second, &["service", "fs", "unmanage"]).0, Some(0));
+    agents.set_flag(2, "fs.runs");
+    lab.assert_holds(Duration::from_secs(1), "the unmanaged service runs", || agents.runs(2, "fs"));
+    assert!(agents.is_active(&first, 1));
+}
+
+#[test]
 fn status_is_answered_while_a_shutdown_waits_for_a_service() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let configuration = agents.configuration(1, 150, "").replace("stop_timeout 2", "stop_timeout 60");
