@@ -426,7 +426,13 @@ impl Host for FakeHost {
         Ok(Some(FenceMetadata { params, required, actions: list(&["off", "status"]) }))
     }
     fn units(&self) -> Option<Vec<String>> {
-        Some(vec!["nginx.service".to_owned()])
+        Some(["nginx.service", "db.service"].map(str::to_owned).into())
+    }
+    fn unit_timeouts(&self, unit: &str) -> vrrpd_host::UnitTimeouts {
+        match unit {
+            "db.service" => vrrpd_host::UnitTimeouts { start: Duration::MAX, stop: Duration::from_secs(5) },
+            _ => vrrpd_host::UnitTimeouts::default(),
+        }
     }
     fn names_in(&self, directory: &Path) -> Vec<String> {
         match directory.to_str() {

@@ -7,7 +7,8 @@ use vrrpd_model::units::IfName;
 
 use crate::script::{ScriptReader, Skipped};
 use crate::{
-    AgentError, AgentMetadata, BadProgram, FenceMetadata, IprouteDirs, Link, OwnAddresses, UnitWarning,
+    AgentError, AgentMetadata, BadProgram, FenceMetadata, IprouteDirs, Link, OwnAddresses, UnitTimeouts,
+    UnitWarning,
 };
 
 /// The host queries that configuration validation needs. They can be answered by the real host or by a stub.
@@ -52,6 +53,10 @@ pub trait Host {
     /// Returns the reasons why this systemd unit is a poor choice for a `vrrp_service`.
     fn unit_warnings(&self, _unit: &str) -> Vec<UnitWarning> {
         Vec::new()
+    }
+    /// Returns how long systemd lets this unit start and stop.
+    fn unit_timeouts(&self, _unit: &str) -> UnitTimeouts {
+        UnitTimeouts::default()
     }
     /// Lists the file names in a directory. Returns an empty list if it cannot be read.
     fn names_in(&self, _directory: &Path) -> Vec<String> {

@@ -41,6 +41,6 @@ pub use self::links::Link;
 pub use self::offline::Offline;
 pub use self::program::{BadProgram, Program, find_program};
 pub use self::random::random_u64;
-pub use self::systemd::UnitWarning;
+pub use self::systemd::{UnitTimeouts, UnitWarning};
 pub use self::this_host::ThisHost;
 pub use crate::netlink::Kind;

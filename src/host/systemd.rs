@@ -1,6 +1,9 @@
 //! Reads systemd's unit files, so that a unit can be checked without a running systemd.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use vrrpd_model::units::parse_duration;
 
 use super::files::{names_in, text_of};
 use super::unit_syntax::{Assignment, assignments, drop_ins};
@@ -23,6 +26,24 @@ const SEARCH_PATH: [&str; 12] = [
 
 /// Longest chain of `.wants` links that is followed; the links may form a cycle.
 const MAX_DEPTH: usize = 4;
+
+/// systemd's built-in `DefaultTimeoutStartSec=` and `DefaultTimeoutStopSec=`.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// How long systemd lets a unit start and stop. [`Duration::MAX`] means no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnitTimeouts {
+    /// `TimeoutStartSec=` or `TimeoutSec=`.
+    pub start: Duration,
+    /// `TimeoutStopSec=` or `TimeoutSec=`.
+    pub stop: Duration,
+}
+
+impl Default for UnitTimeouts {
+    fn default() -> Self {
+        Self { start: DEFAULT_TIMEOUT, stop: DEFAULT_TIMEOUT }
+    }
+}
 
 /// A reason why a unit is a poor choice for a `vrrp_service`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -85,7 +106,7 @@ impl UnitFiles {
             return vec![UnitWarning::Masked];
         }
         let names = names_of(unit, &file);
-        let settings = Settings::read([file].into_iter().chain(self.drop_ins(&names)));
+        let settings = self.settings(file, &names);
         let late = ["vrrpd.service", "keepalived.service", "multi-user.target"];
         let after = settings.values("After").into_iter().flat_map(str::split_whitespace);
         let late = after
@@ -95,6 +116,18 @@ impl UnitFiles {
             names.iter().flat_map(|name| with_activators(name)).find_map(|name| self.enabling_link(&name, 0));
         let enabled = enabled.map(|link| UnitWarning::Enabled(link.display().to_string()));
         monitoring_warning(unit, &settings).into_iter().chain(enabled).chain(late.take(1)).collect()
+    }
+
+    pub(super) fn timeouts(&self, unit: &str) -> UnitTimeouts {
+        let Some(file) = self.file_of(unit) else { return UnitTimeouts::default() };
+        let names = names_of(unit, &file);
+        let settings = self.settings(file, &names);
+        UnitTimeouts { start: settings.timeout("TimeoutStartSec"), stop: settings.timeout("TimeoutStopSec") }
+    }
+
+    /// Reads a unit's `file` and the drop-ins for its `names`.
+    fn settings(&self, file: PathBuf, names: &[String]) -> Settings {
+        Settings::read([file].into_iter().chain(self.drop_ins(names)))
     }
 
     /// Returns the file that defines the systemd unit, with symbolic links resolved.
@@ -190,6 +223,40 @@ impl Settings {
         }
         values
     }
+
+    /// Returns the last valid value of `key` or of `TimeoutSec`, which sets both the start and the stop timeout.
+    fn timeout(&self, key: &str) -> Duration {
+        let assignments = self.0.iter().filter(|one| one.key == key || one.key == "TimeoutSec");
+        assignments.rev().find_map(|one| parse_timeout(&one.value)).unwrap_or(DEFAULT_TIMEOUT)
+    }
+}
+
+/// Parses a timeout in the syntax of `systemd.time(7)`, such as `90`, `1h` or `5min 20s`.
+fn parse_timeout(text: &str) -> Option<Duration> {
+    /// systemd's long unit names, each before its own prefixes, with the short names of [`parse_duration`].
+    const UNITS: [(&str, &str); 11] = [
+        ("seconds", "s"),
+        ("second", "s"),
+        ("sec", "s"),
+        ("minutes", "m"),
+        ("minute", "m"),
+        ("min", "m"),
+        ("hours", "h"),
+        ("hour", "h"),
+        ("hr", "h"),
+        ("days", "d"),
+        ("day", "d"),
+    ];
+    if text == "infinity" {
+        return Some(Duration::MAX);
+    }
+
+    let mut short = text.replace(' ', "");
+    for (long_name, short_name) in UNITS {
+        short = short.replace(long_name, short_name);
+    }
+    let timeout = parse_duration(&short)?;
+    Some(if timeout.is_zero() { Duration::MAX } else { timeout })
 }
 
 #[cfg(test)]
@@ -205,9 +272,8 @@ mod tests {
     const DAEMON: &str = "[Service]\nExecStart=/usr/sbin/db\n";
     const GROUP: &str = "[Service]\nType=oneshot\nExecStart=-/bin/true\nRemainAfterExit = On\n";
 
-    /// Creates the systemd unit `files` and returns the warnings for `unit`. A file text of `-> target` makes a
-    /// symlink.
-    fn warnings(unit: &str, files: &[(&str, &str)]) -> Vec<UnitWarning> {
+    /// Creates the systemd unit `files` below a new root directory. A file text of `-> target` makes a symlink.
+    fn root_with(files: &[(&str, &str)]) -> TempDir {
         let root = TempDir::new().unwrap();
         for (path, text) in files {
             let path = root.path().join(path.replacen('/', "/systemd/system/", 1));
@@ -217,7 +283,26 @@ mod tests {
                 None => fs::write(path, text).unwrap(),
             }
         }
-        UnitFiles::below(root.path()).warnings(unit)
+        root
+    }
+
+    fn warnings(unit: &str, files: &[(&str, &str)]) -> Vec<UnitWarning> {
+        UnitFiles::below(root_with(files).path()).warnings(unit)
+    }
+
+    #[test]
+    fn the_last_valid_timeout_of_a_unit_and_its_drop_ins_applies() {
+        for (unit, drop_in, expected) in [
+            ("", "", [90, 90]),
+            ("TimeoutStartSec=0\nTimeoutStopSec=1h", "", [u64::MAX, 3_600]),
+            ("TimeoutSec=900", "TimeoutStopSec=infinity", [900, u64::MAX]),
+            ("TimeoutStopSec=5", "TimeoutSec=5min 20s", [320, 320]),
+            ("TimeoutStartSec=2 minutes", "TimeoutStartSec=soon\nTimeoutStopSec=30sec", [120, 30]),
+        ] {
+            let root = root_with(&[("lib/db@.service", unit), ("etc/db@a.service.d/a.conf", drop_in)]);
+            let UnitTimeouts { start, stop } = UnitFiles::below(root.path()).timeouts("db@a.service");
+            assert_eq!([start.as_secs(), stop.as_secs()], expected, "{unit}, {drop_in}");
+        }
     }
 
     #[test]

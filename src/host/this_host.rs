@@ -12,7 +12,7 @@ use vrrpd_model::units::IfName;
 use super::iproute_names::read_names;
 use super::links::{self, Links};
 use super::script::{ScriptReader, Skipped};
-use super::systemd::{UnitFiles, UnitWarning};
+use super::systemd::{UnitFiles, UnitTimeouts, UnitWarning};
 use super::{
     AccountError, AgentError, AgentMetadata, BadProgram, FenceMetadata, Host, Identity, IprouteDirs, Link,
     OwnAddresses, Secret, find_program,
@@ -109,6 +109,10 @@ impl Host for ThisHost {
 
     fn unit_warnings(&self, unit: &str) -> Vec<UnitWarning> {
         UnitFiles::below(Path::new("/")).warnings(unit)
+    }
+
+    fn unit_timeouts(&self, unit: &str) -> UnitTimeouts {
+        UnitFiles::below(Path::new("/")).timeouts(unit)
     }
 
     fn names_in(&self, directory: &Path) -> Vec<String> {

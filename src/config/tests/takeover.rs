@@ -55,6 +55,19 @@ fn services_are_split_at_the_address_entry() {
 }
 
 #[test]
+fn the_default_timeouts_of_a_systemd_service_outlast_those_of_its_unit() {
+    for (lines, expected) in [
+        ("systemd:nginx", [100, 100]),
+        ("systemd:db", [910, 20]),
+        ("systemd:db\nstart_timeout 3\nstop_timeout 3600", [3, 3_600]),
+    ] {
+        let (reading, _) = on_fake_host(&file(&GOOD.replace("systemd:nginx", lines)));
+        let app = &reading.for_start().unwrap().takeovers[0].below[0];
+        assert_eq!([app.start_timeout.as_secs(), app.stop_timeout.as_secs()], expected, "{lines}");
+    }
+}
+
+#[test]
 fn without_an_address_entry_the_vips_come_first() {
     let (reading, _) = on_fake_host(&file(&GOOD.replace("        address\n", "")));
     let takeover = &reading.for_start().unwrap().takeovers[0];

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_host::AgentMetadata;
+use vrrpd_host::{AgentMetadata, UnitTimeouts};
 use vrrpd_model::config::{Agent, LeaseStore, StoreLoss, SyncGroup, VrrpInstance, VrrpService, VrrpTakeover};
 use vrrpd_model::text::nearest;
 
@@ -19,6 +19,11 @@ use crate::text::Position;
 /// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
 /// agent sets one.
 const DEFAULT_DURATION: Duration = Duration::from_secs(20);
+
+/// Time added to the timeout of a systemd unit, in which systemd kills the unit's processes and reports the result.
+const UNIT_TIMEOUT_MARGIN: Duration = Duration::from_secs(10);
+/// Longest timeout that is taken from a systemd unit. A unit may have no limit, but a hung start must end in a failover.
+const MAX_UNIT_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Parameters that every OCF agent accepts without listing them in its meta-data.
 const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
@@ -241,7 +246,7 @@ fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (S
             let template = template.map(|((name, _), (_, kind))| format!("{name}@.{kind}"));
             let is_it = |one: &String| one == unit || Some(one) == template.as_ref();
             match known.filter(|known| !known.iter().any(is_it)) {
-                None => Ok(AgentMetadata::default()),
+                None => Ok(unit_metadata(context.host.unit_timeouts(unit))),
                 Some(known) => {
                     let near = nearest(unit, known.iter().map(String::as_str));
                     let near = near.map(|near| format!("systemd:{near}"));
@@ -252,5 +257,17 @@ fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (S
         Agent::Ocf { .. } | Agent::Program(_) => {
             context.host.agent_metadata(&program).map_err(|why| (format!("has an agent that {why}"), None))
         }
+    }
+}
+
+/// Returns the default timeouts for a systemd unit. They outlast the unit's own, because systemd continues a start or
+/// stop that vrrpd no longer waits for.
+fn unit_metadata(timeouts: UnitTimeouts) -> AgentMetadata {
+    let outlast =
+        |timeout: Duration| (timeout.min(MAX_UNIT_TIMEOUT) + UNIT_TIMEOUT_MARGIN).max(DEFAULT_DURATION);
+    AgentMetadata {
+        start: Some(outlast(timeouts.start)),
+        stop: Some(outlast(timeouts.stop)),
+        ..AgentMetadata::default()
     }
 }

@@ -50,11 +50,11 @@ pub struct VrrpService {
     pub agent: Agent,
     /// `params`: the resource agent's parameters as names and values, in file order.
     pub params: Vec<(String, String)>,
-    /// `start_timeout`: a start that takes longer has failed. Defaults to the value in the agent's meta-data,
-    /// or else 20 s.
+    /// `start_timeout`: a start that takes longer has failed. Defaults to the value in the agent's meta-data
+    /// or the systemd unit, or else 20 s.
     pub start_timeout: Duration,
-    /// `stop_timeout`: a stop that takes longer has failed. Defaults to the value in the agent's meta-data,
-    /// or else 20 s.
+    /// `stop_timeout`: a stop that takes longer has failed. Defaults to the value in the agent's meta-data
+    /// or the systemd unit, or else 20 s.
     pub stop_timeout: Duration,
     /// `timeout`: time limit for one monitor operation. Defaults to the value in the agent's meta-data, or
     /// else 20 s.
