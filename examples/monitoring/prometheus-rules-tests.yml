@@ -108,6 +108,26 @@ tests:
           - {labels: '{alertname="VrrpTrafficLost", severity="critical"}', value: 1}
           - {labels: '{alertname="VrrpProblem", severity="warning"}', value: 2}
 
+  - name: a failed stop is critical on a backup too, unless the node reports it as a warning
+    interval: 1m
+    input_series:
+      - series: vrrpd_instance_state{job="vrrpd", instance="a", name="web", state="master"}
+        values: 1x20
+      - series: vrrpd_instance_state{job="vrrpd", instance="b", name="web", state="master"}
+        values: 0x20
+      - series: vrrpd_problem{job="vrrpd", instance="a", code="service_stop_failed", severity="critical", object="fs"}
+        values: 1x20
+      - series: vrrpd_problem{job="vrrpd", instance="b", code="service_stop_failed", severity="critical", object="db"}
+        values: 1x20
+      - series: vrrpd_problem{job="vrrpd", instance="a", code="service_stop_failed", severity="warning", object="app"}
+        values: 1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="VrrpTrafficLost", severity="critical"}', value: 2}
+          - {labels: '{alertname="VrrpProblem", severity="warning"}', value: 3}
+
   - name: any problem is one warning if it lasts, even with gaps or a changing severity
     interval: 1m
     input_series:

@@ -97,15 +97,19 @@ groups:
           summary: "Virtual server {{ $labels.virtual_server }} is down on {{ $labels.instance }}"
           description: "Run `vrrpd why {{ $labels.virtual_server }}` to see the health check results."
 
+      # A service that has failed to stop counts on any node, because it may now run on two.
       - alert: VrrpTrafficLost
         expr: |
-          vrrpd_problem{severity="critical", code=~"duplicate_address|ipvs_rejected|service_stop_failed|sysctl_failed|vip_blocked"}
-          unless on (job, instance) max by (job, instance) (vrrpd_instance_state{state="master"}) == 0
+          (
+            vrrpd_problem{severity="critical", code=~"duplicate_address|ipvs_rejected|sysctl_failed|vip_blocked"}
+            unless on (job, instance) max by (job, instance) (vrrpd_instance_state{state="master"}) == 0
+          )
+          or vrrpd_problem{severity="critical", code="service_stop_failed"}
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} loses traffic: {{ $labels.code }} ({{ $labels.kind }} {{ $labels.object }})"
+          summary: "{{ $labels.instance }} loses traffic or endangers data: {{ $labels.code }} ({{ $labels.kind }} {{ $labels.object }})"
           description: "Run `vrrpd status` there to see the cause and the remedy."
 
   - name: vrrpd-warnings
