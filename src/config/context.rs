@@ -1,9 +1,11 @@
 //! State shared by all parsing and validation steps: the host, the definitions so far, and the problem list.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_host::{Host, IprouteDirs};
+use vrrpd_model::config::UnmonitoredUnit;
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
@@ -54,6 +56,8 @@ pub(crate) struct Defined {
     /// The `bfd_instance` blocks by name, including invalid ones that will not be in the model.
     pub(crate) bfd_instances: FxHashMap<String, BfdProperties>,
     pub(crate) bfd_positions: FxHashMap<String, Position>,
+    /// The `systemd:` services whose failure their unit would not show, by service name.
+    pub(crate) unmonitored_units: BTreeMap<String, UnmonitoredUnit>,
     pub(crate) track_groups: FxHashMap<String, Position>,
     /// Interfaces that are in a `garp_group`.
     pub(crate) grouped_interfaces: FxHashMap<IfName, Position>,

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use vrrpd_model::config::UnmonitoredUnit;
 use vrrpd_model::units::parse_duration;
 
 use super::files::{names_in, text_of};
@@ -82,6 +83,15 @@ impl UnitWarning {
     /// Whether this warning about a systemd unit matters only if the service is monitored.
     pub fn concerns_only_monitoring(&self) -> bool {
         matches!(self, Self::RemainsActive | Self::EndsAtOnce)
+    }
+
+    /// Returns why the unit stays active when its service fails, if this warning is about that.
+    pub fn hides_failures(&self) -> Option<UnmonitoredUnit> {
+        match self {
+            Self::Placeholder => Some(UnmonitoredUnit::Placeholder),
+            Self::RemainsActive => Some(UnmonitoredUnit::RemainsActive),
+            Self::EndsAtOnce | Self::Masked | Self::Enabled(_) | Self::OrderedLate(_) => None,
+        }
     }
 }
 

@@ -142,6 +142,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         instances_with_rejected_vips: with_rejected_vips,
         sync_groups,
         takeovers,
+        unmonitored_units: std::mem::take(&mut context.defined.unmonitored_units),
         statics,
         bfd_instances,
         bfd_interfaces,

@@ -182,12 +182,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     };
     if let Agent::Systemd(unit) = &agent {
         let is_monitored = interval != Some(Duration::ZERO);
-        for warning in context.host.unit_warnings(unit) {
-            if is_monitored || !warning.concerns_only_monitoring() {
-                let what = format!("names the unit `{unit}`, which {warning}");
-                context.warn(position, "agent", what);
-            }
-        }
+        check_unit(&name.value, unit, position, is_monitored, context);
     }
     if let Some(tool) = metadata.pacemaker_tool {
         let what =
@@ -230,6 +225,19 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         interval: interval.or(metadata.interval).unwrap_or(DEFAULT_DURATION),
         on_fail,
     })
+}
+
+/// Warns if a systemd unit is a poor choice for `service`, and records if the unit would not show a failure.
+fn check_unit(service: &str, unit: &str, position: Position, is_monitored: bool, context: &mut Context<'_>) {
+    for warning in context.host.unit_warnings(unit) {
+        if !is_monitored && warning.concerns_only_monitoring() {
+            continue;
+        }
+        context.warn(position, "agent", format!("names the unit `{unit}`, which {warning}"));
+        if let Some(reason) = warning.hides_failures() {
+            context.defined.unmonitored_units.insert(service.to_owned(), reason);
+        }
+    }
 }
 
 /// Queries a resource agent's meta-data. On failure, returns an error message and possibly a suggested correction.

@@ -61,7 +61,8 @@ pub use script::{Account, Command, NotifyScripts};
 pub use snmp::Snmp;
 pub use sync_group::SyncGroup;
 pub use takeover::{
-    Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover,
+    Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, UnmonitoredUnit, VrrpService,
+    VrrpTakeover,
 };
 pub use track::{
     InitialContent, Linkbeat, ParameterMatch, RoleChecks, TrackFile, TrackProcess, Tracked, UpDownDelay,

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::virtual_server::{BalancedTraffic, VirtualService};
 use super::{
     AnnounceLimits, BfdInstance, ClientProbe, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks,
-    Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer,
-    VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
+    Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UnmonitoredUnit, UpDownDelay, VirtualAddress,
+    VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
 };
 use crate::units::IfName;
 
@@ -60,6 +60,8 @@ pub struct Model {
     pub sync_groups: Vec<SyncGroup>,
     /// `vrrp_takeover` blocks with their services, in file order; names are unique.
     pub takeovers: Vec<VrrpTakeover>,
+    /// The `systemd:` services whose failure their unit would not show, by service name.
+    pub unmonitored_units: BTreeMap<String, UnmonitoredUnit>,
     /// The static addresses, routes and rules (`static_ipaddress`, `static_routes`, `static_rules`).
     pub statics: Statics,
     /// `bfd_instance` blocks, in file order; names are unique.

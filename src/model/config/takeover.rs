@@ -78,6 +78,15 @@ pub enum OnFail {
     Retry,
 }
 
+/// Why the state of a systemd unit does not show whether its service runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UnmonitoredUnit {
+    /// The unit only groups other units.
+    Placeholder,
+    /// The unit has `RemainAfterExit=yes`.
+    RemainsActive,
+}
+
 impl VrrpService {
     /// Whether two `vrrp_service` blocks describe the same service. Timeouts and intervals are ignored.
     pub fn is_same(&self, other: &Self) -> bool {

@@ -192,7 +192,7 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     } except {
         global, scripts, omitted_scripts, formerly_ignored_checks, checks_without_script, track_files, track_processes,
         instances, sync_groups, takeovers, statics, bfd_instances, virtual_server_groups, virtual_servers,
-        instances_with_rejected_vips
+        instances_with_rejected_vips, unmonitored_units
     });
     let global = differing!(GlobalDefs, &old.global, new.global, {
         router_id: "router_id", dynamic_interfaces: "dynamic_interfaces", script_user: "script_user",

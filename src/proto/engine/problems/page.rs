@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 
 use super::impairments::Impairment;
 use super::mismatch;
-use super::services::ServiceView;
+use super::services::{ServiceView, unmonitored};
 use super::tracked::TrackedView;
 use crate::engine::assess::lacks_unicast_source;
 use crate::engine::commands::CommandInfo;
@@ -258,7 +258,21 @@ impl ProblemView<'_> {
             }
             problems.extend(view.removed(self.now));
         }
+        problems.extend(self.unmonitored_services(entry));
         problems.into_iter().map(move |problem| problem.affecting(self.names(entry.members())))
+    }
+
+    fn unmonitored_services(&self, entry: &TakeoverEntry) -> Vec<Problem> {
+        let Some(first) = entry.members().first() else { return Vec::new() };
+        let since = self.engine.instances.since(*first);
+
+        let mut problems = Vec::new();
+        for service in entry.services().settings().services() {
+            if let Some(unit) = self.engine.model.unmonitored_units.get(&service.name) {
+                problems.push(unmonitored(&service.name, *unit, since));
+            }
+        }
+        problems
     }
 
     fn disabled_check(&self, index: usize) -> Option<Problem> {

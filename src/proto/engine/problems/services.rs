@@ -1,5 +1,6 @@
 //! The health problems of the services in a `vrrp_takeover` block.
 
+use vrrpd_model::config::UnmonitoredUnit;
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
@@ -100,4 +101,23 @@ impl ServiceView<'_> {
     fn blocks_vips(&self, service: &str) -> bool {
         self.status.vip_blocked_by.as_deref() == Some(service)
     }
+}
+
+/// Returns the problem of a service whose systemd unit would stay active if the service failed.
+pub(super) fn unmonitored(name: &str, unit: UnmonitoredUnit, since: Instant) -> Problem {
+    let (reason, remedy) = match unit {
+        UnmonitoredUnit::Placeholder => (
+            "runs no process itself",
+            "In `agent`, name the unit that runs the service, such as `postgresql@15-main` instead of `postgresql`. \
+             Then run `vrrpd reload`.",
+        ),
+        UnmonitoredUnit::RemainsActive => (
+            "has `RemainAfterExit=yes`",
+            "In `agent`, name the unit that runs the service, or set `interval 0` if the service needs no \
+             monitoring. Then run `vrrpd reload`.",
+        ),
+    };
+    let cause =
+        format_args!("A failure of service {name} would not be detected, because its systemd unit {reason}");
+    Problem::new(Code::CheckDisabled, ObjectKind::Service, name, since, cause).with_remedy(remedy)
 }

@@ -13,4 +13,5 @@ pub(crate) mod real_agents;
 mod service_commands;
 mod service_preemption;
 pub(crate) mod services;
+mod systemd_units;
 mod three_nodes;
