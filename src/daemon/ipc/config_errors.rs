@@ -144,7 +144,12 @@ impl ConfigErrors {
     /// Like [`Self::added_to`], for a running configuration that another version has read. Unchanged text has no new
     /// errors, whatever this version finds in it.
     pub(crate) fn added_by_edit(&self, running: &ErrorBaseline) -> Option<String> {
-        self.unknown_to(&running.digests()).filter(|_| self.text_digest != running.text)
+        self.unknown_to(&running.digests()).filter(|_| self.is_edited_since(running))
+    }
+
+    /// Whether the configuration's text differs from that which another version has read.
+    pub(crate) fn is_edited_since(&self, running: &ErrorBaseline) -> bool {
+        self.text_digest != running.text
     }
 
     fn unknown_to(&self, known: &HashSet<u64>) -> Option<String> {

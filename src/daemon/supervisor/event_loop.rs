@@ -765,6 +765,7 @@ impl<'a> Supervisor<'a> {
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
         handover.default_file = self.options.default_file;
+        handover.config_id = Some(self.options.config.config_id.clone());
         handover.error_baseline = Some(self.config.errors.baseline());
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);

@@ -92,6 +92,9 @@ pub(crate) struct UpgradeHandover {
     /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) node_alerts: Vec<Value>,
+    /// The ID that selected the `@ID` lines of the running configuration; `None` from 1.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) config_id: Option<String>,
 }
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.

@@ -9,6 +9,7 @@ mod cutover;
 mod handover;
 mod inherited;
 mod preflight;
+mod renamed_host;
 pub(crate) mod rollback;
 mod state;
 

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 use vrrpd_model::config::Model;
 
 use super::handover::{HandoverError, UpgradeHandover, VERSION};
+use super::renamed_host::{self, RenamedHost};
 use crate::cli::{self, Action, Options, ProgramName};
 use crate::daemon::process::exec;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, UnusableConfig};
@@ -219,6 +220,8 @@ enum Refusal {
     CommandLine(String),
     #[error("the daemon's command line would not start a daemon in that version")]
     NotADaemon,
+    #[error(transparent)]
+    RenamedHost(#[from] RenamedHost),
     #[error("the configuration is invalid\n{}", .0.join("\n"))]
     Configuration(Vec<String>),
     #[error(
@@ -267,6 +270,7 @@ fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Resul
     let handover = UpgradeHandover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
     handover.check_version()?;
     let options = daemon_options(name, args)?.with_default_file(handover.default_file.unwrap_or_default());
+    renamed_host::check(&options, &handover)?;
     let prepared = read_config(&options, &handover)?;
 
     let unpacked = prepared.config.model.unpack();

@@ -8,6 +8,7 @@ mod options;
 mod preview;
 mod random_edits;
 mod released;
+mod renamed_host;
 mod sighup;
 mod slow_dns;
 mod upgrade;
