@@ -371,6 +371,28 @@ fn a_node_that_cannot_be_fenced_is_a_problem_until_it_is() {
 }
 
 #[test]
+fn a_peer_s_fence_device_that_fails_is_a_warning_and_moves_nothing() {
+    let mut lan = Lan::new(wire([fenced(0, 200), fenced(1, 150)]).unwrap(), 1, History::default()).unwrap();
+    (0..2).for_each(|host| lan.start(host).unwrap());
+    // The devices fail only between two checks of each node's own device.
+    lan.run_for(secs(3));
+    lan.fence_agents = AgentBehavior::Fails;
+    lan.run_for(secs(30));
+    lan.fence_agents = AgentBehavior::Works;
+
+    for (host, peer) in [(0, "node1"), (1, "node0")] {
+        let found = problems(&lan, host);
+        assert_eq!(names(&found), ["warning fencing_unavailable VI"]);
+        assert!(
+            found[0].cause().starts_with(&format!("This node may be unable to fence {peer}")),
+            "{found:?}"
+        );
+    }
+    assert!(lan.holders(address(51)).iter().map(|holder| holder.host).eq([0]));
+    assert_clears(&mut lan, secs(360));
+}
+
+#[test]
 fn a_node_that_failed_to_fence_is_not_critical_once_another_has_taken_over() {
     let mut lan = started([fenced(0, 200), fenced(1, 150), fenced(2, 100)], 1);
     lan.fence_agents = AgentBehavior::Fails;

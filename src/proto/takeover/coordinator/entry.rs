@@ -403,6 +403,7 @@ impl TakeoverEntry {
 
         let node_state = node_state(session.lease(), &self.services, &node, cx.view);
         let mut commands = Vec::new();
+        fencing.set_switching_power(calls.is_switching_power());
         let request = fencing.poll(now, node_state, ids, &mut commands);
         cx.effects.extend(calls.merge(commands).map(TakeoverEffect::Fence));
         if let Some(request) = request {

@@ -111,7 +111,20 @@ fn fencing_problems(entry: &TakeoverEntry, has_other_master: bool) -> Vec<Proble
         let cause = format_args!("This node failed to fence a peer, so {name} has the lowest priority");
         problems.push(Problem::new(Code::FencingUnavailable, ObjectKind::Takeover, name, since, cause));
     }
+
+    problems.extend(fencing.peer_check_problems().map(|peer| peer_device_failing(name, peer)));
     problems
+}
+
+/// Returns the problem of the block `name`, which cannot reach the fence device of a peer. The object is the block,
+/// because this code with a node as its object means that the local node cannot be fenced.
+fn peer_device_failing(name: &str, peer: &FenceProblem) -> Problem {
+    let FenceProblem { since, node, detail } = peer;
+    let cause = format_args!("This node may be unable to fence {node}: {detail}");
+    Problem::new(Code::FencingUnavailable, ObjectKind::Takeover, name, *since, cause).with_remedy(
+        "Check the route from this node to that node's BMC, and the parameters and password in its `fence` block. \
+         vrrpd tests the device again within six minutes.",
+    )
 }
 
 /// Returns the problem of the block `name`, whose services wait for etcd or for a node to be fenced.

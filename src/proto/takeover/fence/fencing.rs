@@ -12,6 +12,7 @@ use vrrpd_model::units::Instant;
 
 use super::abandoned::Abandoned;
 use super::attempt::{Attempt, AttemptResult};
+use super::peer_checks::{DeviceUse, PeerChecks};
 use super::self_check::SelfCheck;
 use super::{ETCD, FenceCommand, FenceProblem};
 use crate::takeover::lease::{FencingRecord, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
@@ -83,6 +84,9 @@ pub struct Fencing {
     takeover: String,
     settings: Arc<Fences>,
     self_check: SelfCheck,
+    peer_checks: PeerChecks,
+    /// A fence agent of this or another `vrrp_takeover` block is switching a node off or on.
+    is_switching_power: bool,
     node_state: NodeState,
     /// The nodes that may be running services according to the latest etcd response; `None` if the list must
     /// be read again.
@@ -120,8 +124,10 @@ impl Fencing {
     pub fn new(takeover: &str, settings: Arc<Fences>) -> Self {
         Self {
             takeover: takeover.to_owned(),
+            peer_checks: PeerChecks::new(&settings),
             settings,
             self_check: SelfCheck::default(),
+            is_switching_power: false,
             node_state: NodeState::default(),
             records: None,
             has_read_records: false,
@@ -147,10 +153,16 @@ impl Fencing {
         self.query_timeout = QUERY_TIMEOUT + Timeouts::for_ttl(ttl).extension();
     }
 
+    /// Records whether a fence agent of any `vrrp_takeover` block is switching a node off or on.
+    pub fn set_switching_power(&mut self, is_switching_power: bool) {
+        self.is_switching_power = is_switching_power;
+    }
+
     /// Applies reloaded `fence` blocks. A fencing attempt in progress finishes with its old settings.
     pub fn reconfigure(&mut self, settings: &Arc<Fences>) {
         if self.settings != *settings {
             self.self_check.check_now();
+            self.peer_checks.reconfigure(settings);
             self.settings = settings.clone();
         }
     }
@@ -207,6 +219,11 @@ impl Fencing {
         self.self_check.problem()
     }
 
+    /// Returns the peers that this node may be unable to fence, with the reasons.
+    pub fn peer_check_problems(&self) -> impl Iterator<Item = &FenceProblem> {
+        self.peer_checks.problems()
+    }
+
     /// Starts processing the `vrrpd fenced` command with ID `number`, which confirms that `node` is powered
     /// off.
     pub fn confirm(&mut self, now: Instant, number: u32, node: &str) {
@@ -254,9 +271,10 @@ impl Fencing {
         };
         let attempt = self.attempt.as_ref().and_then(Attempt::deadline);
         let own = self.settings.of(&self.settings.own).map(|_| self.self_check.deadline());
+        let peers = self.peer_checks.deadline();
         let abandoned = self.abandoned.deadline();
         let confirmations = self.confirmations.iter().map(|one| one.deadline);
-        Instant::earliest(&[query, attempt, own, abandoned, self.backoff_until, confirmations.min()])
+        Instant::earliest(&[query, attempt, own, peers, abandoned, self.backoff_until, confirmations.min()])
     }
 
     /// Processes a reply from etcd, and returns whether it was for a fencing query. The caller must call
@@ -308,11 +326,12 @@ impl Fencing {
     /// Processes the exit of a fence agent, and returns whether this `vrrp_takeover` block had started it.
     /// The caller must call [`Self::poll`] afterwards.
     pub fn handle_exit(&mut self, now: Instant, id: CallId, outcome: Outcome) -> bool {
-        let Self { takeover, settings, self_check, attempt, abandoned, .. } = self;
+        let Self { takeover, settings, self_check, peer_checks, attempt, abandoned, .. } = self;
         let own = settings.of(&settings.own);
         abandoned.handle_exit(takeover, id, Some(outcome))
             || attempt.as_mut().is_some_and(|attempt| attempt.handle_exit(now, takeover, id, outcome))
             || own.is_some_and(|node| self_check.handle_exit(now, takeover, node, id, outcome))
+            || peer_checks.handle_exit(now, takeover, id, outcome)
     }
 
     /// Schedules a retry of a fence agent that could not be started for lack of resources. Returns whether
@@ -321,6 +340,7 @@ impl Fencing {
         self.abandoned.handle_exit(&self.takeover, id, None)
             || self.attempt.as_mut().is_some_and(|attempt| attempt.postpone(now, id))
             || self.self_check.postpone(now, id)
+            || self.peer_checks.postpone(id)
     }
 
     /// Advances fencing and returns the etcd query to send, if any. `next_query` and `next_call` are the
@@ -355,8 +375,21 @@ impl Fencing {
 
         self.resolve_confirmations(now);
         while self.step(now, next_call, out) {}
+        self.peer_checks.poll(now, &self.takeover, self.device_use(now), next_call, out);
 
         self.begin_query(now, next_query)
+    }
+
+    fn device_use(&self, now: Instant) -> DeviceUse {
+        let is_fencing =
+            self.is_agent_running() || self.abandoned.is_restoring_power() || self.is_backing_off();
+        if is_fencing || self.is_switching_power {
+            DeviceUse::Fencing
+        } else if self.self_check.needs_device(now) {
+            DeviceUse::SelfCheck
+        } else {
+            DeviceUse::Free
+        }
     }
 
     /// Returns the etcd query that is due, if any, and records it as in flight.
@@ -392,6 +425,7 @@ impl Fencing {
             .iter()
             .chain(self.abandoned.calls())
             .chain(self.self_check.call())
+            .chain(self.peer_checks.call())
             .for_each(|call| call.kill(out));
     }
 

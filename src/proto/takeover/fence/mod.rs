@@ -4,6 +4,7 @@ mod abandoned;
 mod attempt;
 mod call;
 mod fencing;
+mod peer_checks;
 mod self_check;
 mod shared;
 

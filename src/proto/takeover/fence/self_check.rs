@@ -15,6 +15,9 @@ use crate::track::Outcome;
 
 /// Time between checks of this node's own fence device.
 const INTERVAL: Duration = Duration::from_secs(60);
+/// For how long before that check no check of a peer's device starts. The nodes may share a device that allows only one
+/// login.
+const RESERVED_TIME: Duration = Duration::from_secs(30);
 
 /// The periodic `status` check of this node's own fence device.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +40,11 @@ impl SelfCheck {
     /// Returns the fence agent's `status` call in progress, if any.
     pub(super) fn call(&self) -> Option<&Call> {
         self.call.as_ref()
+    }
+
+    /// Whether the check is running, or due so soon that another agent call could overlap with it.
+    pub(super) fn needs_device(&self, now: Instant) -> bool {
+        self.call.is_some() || self.next_check_at < now + RESERVED_TIME
     }
 
     pub(super) fn problem(&self) -> Option<&FenceProblem> {

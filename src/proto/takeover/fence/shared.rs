@@ -54,6 +54,11 @@ impl SharedCalls {
         commands.into_iter().filter_map(|command| self.take(command))
     }
 
+    /// Whether a fence agent of any `vrrp_takeover` block is switching a node off or on.
+    pub fn is_switching_power(&self) -> bool {
+        self.0.iter().any(|call| call.action != AgentAction::Status)
+    }
+
     fn take(&mut self, command: FenceCommand) -> Option<FenceCommand> {
         match command {
             FenceCommand::Call(id, node, action) => self.join_or_start(id, node, action),

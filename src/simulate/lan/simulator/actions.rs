@@ -311,7 +311,10 @@ impl<W: Observer> Lan<W> {
         };
         let target = self.hosts.iter().position(is_target);
         let status = match (self.fence_agents, target, call.task) {
-            (AgentBehavior::Fails, ..) | (_, None, _) => 1,
+            (AgentBehavior::Fails, ..) => 1,
+            // A node that has a `fence` block but is not simulated counts as powered off.
+            (_, None, AgentAction::Status) => IS_OFF,
+            (_, None, _) => 1,
             (AgentBehavior::FalseSuccess, _, AgentAction::Status) => IS_OFF,
             (AgentBehavior::FalseSuccess, ..) => 0,
             (_, Some(target), AgentAction::Status) if self.hosts[target].state == HostState::Off => IS_OFF,

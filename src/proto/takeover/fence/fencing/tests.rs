@@ -32,6 +32,8 @@ struct Fixture {
     /// The fencing records in the mock etcd.
     records: Vec<FencingRecord>,
     is_unreachable: bool,
+    /// Whether the test answers the checks of the peers' devices. Otherwise they succeed at once, and are not traced.
+    answers_peer_checks: bool,
     trace: String,
 }
 
@@ -61,6 +63,7 @@ impl Fixture {
             open,
             records,
             is_unreachable: false,
+            answers_peer_checks: false,
             trace,
         };
         fixture.poll();
@@ -77,6 +80,10 @@ impl Fixture {
             let request = self.fencing.poll(at(self.now), self.node_state, next, &mut commands);
             for command in commands {
                 let label = match command {
+                    FenceCommand::Call(id, ..) if !self.answers_peer_checks && self.is_peer_check(id) => {
+                        self.fencing.handle_exit(at(self.now), id, Outcome::Exited(0));
+                        continue;
+                    }
                     FenceCommand::Call(id, node, action) => {
                         let label = format!("{action} {}", node.name);
                         self.open.insert(label.clone(), id);
@@ -102,6 +109,10 @@ impl Fixture {
             self.trace += "clear, ";
         }
         self.trace = self.trace.trim_end_matches(", ").to_owned() + "\n";
+    }
+
+    fn is_peer_check(&self, id: CallId) -> bool {
+        self.fencing.peer_checks.call().is_some_and(|call| call.is(id))
     }
 
     fn call(&self, id: CallId) -> &str {
@@ -442,4 +453,81 @@ fn stopping_kills_all_fence_agents() {
     let mut commands = Vec::new();
     fixture.fencing.stop(&mut commands);
     assert_eq!(commands, [FenceCommand::Signal(fixture.open["status a"], AgentSignal::Kill)]);
+}
+
+/// Returns a backup whose only peer is `b`, and whose first check of that peer's device is running.
+fn checking_b() -> Fixture {
+    let mut fixture = Fixture::new(NO_LEASE, &[]);
+    let mut settings = fixture.fencing.settings.clone();
+    Arc::make_mut(&mut settings).nodes.truncate(2);
+    fixture.fencing.reconfigure(&settings);
+    fixture.answers_peer_checks = true;
+    fixture.wait(5_000);
+    fixture.end("status a", 0);
+    fixture.wait(5_000);
+    assert_eq!(fixture.take_trace(), "status a\n\nstatus b\n");
+    fixture
+}
+
+/// Follows the deadlines until the next check of `b` starts, and returns the seconds until then. No such check may
+/// overlap with one of this node's own device.
+fn seconds_until_b_is_checked(fixture: &mut Fixture) -> u64 {
+    let start = fixture.now;
+    while !fixture.open.contains_key("status b") {
+        let delay = fixture.fencing.deadline().unwrap().since(at(fixture.now));
+        assert!(!delay.is_zero() && fixture.now < start + 7_200_000, "{}", fixture.trace);
+        fixture.wait(delay.as_millis().try_into().unwrap());
+        if fixture.open.contains_key("status a") {
+            assert!(!fixture.open.contains_key("status b"));
+            fixture.end("status a", 0);
+        }
+    }
+    (fixture.now - start) / 1_000
+}
+
+#[test]
+fn a_peer_s_device_is_reported_after_two_failures_and_affects_nothing_else() {
+    let mut fixture = checking_b();
+    // The columns are the exit status, whether a problem follows, and the least time until the next check.
+    for (status, is_reported, pause) in
+        [(1, false, 10), (2, false, 3_600), (1, false, 10), (1, true, 300), (1, true, 300), (0, false, 3_600)]
+    {
+        fixture.end("status b", status);
+        let reported: Vec<_> = fixture.fencing.peer_check_problems().map(|problem| &problem.node).collect();
+        assert_eq!(reported, if is_reported { vec!["b"] } else { vec![] });
+        assert!(fixture.fencing.self_check_problem().is_none() && !fixture.fencing.is_stuck());
+
+        let waited = seconds_until_b_is_checked(&mut fixture);
+        assert!((pause..=pause + 35).contains(&waited), "{waited} s after status {status}");
+    }
+}
+
+#[test]
+fn a_peer_s_device_that_does_not_answer_is_reported() {
+    let mut fixture = checking_b();
+    for _ in 0..2 {
+        seconds_until_b_is_checked(&mut fixture);
+        fixture.wait(20_000);
+        fixture.end("status b", 0);
+    }
+    assert!(fixture.fencing.peer_check_problems().any(|problem| problem.detail.contains("timed out")));
+}
+
+#[test]
+fn fencing_ends_the_check_of_a_peer_s_device_and_does_not_wait_for_it() {
+    let mut fixture = checking_b();
+    fixture.records = vec![record("a", 70), record("b", 60)];
+    fixture.node_state = HAS_LEASE;
+    fixture.wait(1);
+    fixture.wait(10_000);
+    assert_eq!(fixture.take_trace(), "reboot b, kill status b\n\n");
+
+    // The agent of another `vrrp_takeover` block has the same effect.
+    let mut fixture = checking_b();
+    fixture.fencing.set_switching_power(true);
+    fixture.wait(1);
+    fixture.wait(10_000);
+    fixture.fencing.set_switching_power(false);
+    fixture.wait(5_000);
+    assert_eq!(fixture.take_trace(), "kill status b\n\nstatus b\n");
 }
