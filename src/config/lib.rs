@@ -57,5 +57,5 @@ pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
 pub use self::setting::Setting;
 pub use self::source::{
-    FileSource, Sources, TooManyIds, Unreadable, config_ids, decode_password, format, read_file,
+    FileSource, SkipReason, Sources, TooManyIds, Unreadable, config_ids, decode_password, format, read_file,
 };

@@ -37,4 +37,4 @@ pub(super) use self::limits::KEEPALIVED_MAX_LINE;
 pub(super) use self::lookalike::lookalike_in_command;
 pub(super) use self::reader::read;
 pub(super) use self::sources::RecordingDisk;
-pub use self::sources::Sources;
+pub use self::sources::{SkipReason, Sources};

@@ -20,12 +20,47 @@ pub struct Sources {
     files: BTreeMap<OsString, (u64, u64)>,
     /// A hash of the paths that each pattern matched.
     patterns: BTreeMap<String, u64>,
+    /// The entries of `files` that could not be read.
+    skipped: BTreeMap<OsString, SkipReason>,
+}
+
+/// Why a file of a configuration was not read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SkipReason {
+    /// The file has an execute bit.
+    Executable,
+    /// The path leads to a directory or a special file.
+    NotRegular,
+    /// The file is missing, or has a read error that rejects the configuration anyway.
+    Other,
+}
+
+impl SkipReason {
+    fn of(error: &Unreadable) -> Self {
+        match error {
+            Unreadable::Executable => Self::Executable,
+            Unreadable::Directory | Unreadable::NotRegular => Self::NotRegular,
+            _ => Self::Other,
+        }
+    }
 }
 
 impl Sources {
     /// Iterates over the paths of the files.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.files.keys().map(Path::new)
+    }
+
+    /// Returns the files that were skipped for `reason`, although the `earlier` configuration has their content.
+    pub fn skipped_since(&self, earlier: &Self, reason: SkipReason) -> Vec<&Path> {
+        let mut paths = Vec::new();
+        for (path, skipped_for) in &self.skipped {
+            let was_read = earlier.files.contains_key(path) && !earlier.skipped.contains_key(path);
+            if was_read && *skipped_for == reason {
+                paths.push(Path::new(path));
+            }
+        }
+        paths
     }
 
     /// Whether a file has another content now, or a pattern matches other files. It may block.
@@ -62,7 +97,13 @@ impl RecordingDisk {
         read: impl FnOnce() -> Result<Vec<u8>, Unreadable>,
     ) -> Result<Vec<u8>, Unreadable> {
         let (metadata, content) = (metadata_hash(path), read());
-        self.0.borrow_mut().files.insert(path.into(), (metadata, hash(&content)));
+        let mut sources = self.0.borrow_mut();
+        sources.files.insert(path.into(), (metadata, hash(&content)));
+        match &content {
+            // An executable main file is read at the second attempt.
+            Ok(_) => sources.skipped.remove(path.as_os_str()),
+            Err(error) => sources.skipped.insert(path.into(), SkipReason::of(error)),
+        };
         content
     }
 }

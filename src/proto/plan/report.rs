@@ -78,7 +78,8 @@ pub enum RejectionCode {
     NeedsMaintenance,
     /// No node could hold a VIP.
     Outage,
-    /// A mistake in the edit would run a service twice or get this node fenced.
+    /// The edit causes a split brain or skips an included file, or a mistake in it would run a service twice or get
+    /// this node fenced.
     NeedsForce,
     /// The plan has warnings, and the command has `--deny warnings`.
     DeniedWarnings,

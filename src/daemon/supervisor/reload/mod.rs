@@ -7,6 +7,7 @@ mod preview;
 mod reader;
 mod review;
 mod schedule;
+mod skipped_files;
 mod state;
 
 pub(super) use preview::{Previews, Recipient};

@@ -10,17 +10,29 @@ use vrrpd_proto::plan::Plan;
 use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
-use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, UnusableConfig};
 
 /// The command or upgrade that has requested a preview.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Recipient {
-    Command {
-        id: u32,
-        policy: ReloadPolicy,
-    },
-    /// The new binary judges the errors, because it may know more keywords.
+    Command { id: u32, policy: ReloadPolicy },
     Upgrade,
+}
+
+impl Recipient {
+    fn validate(self, read: ReadResult, running: &Running<'_>) -> Result<LoadedConfig, UnusableConfig> {
+        match self {
+            Self::Command { policy, .. } => review::validate(read, running, policy),
+            Self::Upgrade => review::validate_for_upgrade(read, running),
+        }
+    }
+
+    fn plan_policy(self) -> ReloadPolicy {
+        match self {
+            Self::Command { policy, .. } => policy,
+            Self::Upgrade => ReloadPolicy::RejectErrors,
+        }
+    }
 }
 
 /// The requested previews. The first may be in progress.
@@ -71,15 +83,12 @@ impl Previews {
 
     /// Takes the next step, and returns the plan if the preview is complete.
     pub(crate) fn advance(&mut self, mut running: Running<'_>) -> Option<(Recipient, Plan)> {
-        let (error_policy, plan_policy) = match *self.queue.front()? {
-            Recipient::Command { policy, .. } => (policy, policy),
-            Recipient::Upgrade => (ReloadPolicy::Force, ReloadPolicy::RejectErrors),
-        };
+        let recipient = *self.queue.front()?;
         let plan = match std::mem::take(&mut self.stage) {
             Stage::Idle | Stage::Reading(_) => return None,
             Stage::Read(result) => {
                 let result = result.inspect(|read| self.messages = read.reply_text());
-                match result.and_then(|read| Ok(review::validate(read, &running, error_policy)?)) {
+                match result.and_then(|read| Ok(recipient.validate(read, &running)?)) {
                     Ok(config) => {
                         self.stage = Stage::Reviewing(Box::new(Review::observing(&mut running, &config)));
                         return None;
@@ -87,7 +96,7 @@ impl Previews {
                     Err(error) => error.to_plan(),
                 }
             }
-            Stage::Reviewing(review) => review.into_plan(&running, plan_policy),
+            Stage::Reviewing(review) => review.into_plan(&running, recipient.plan_policy()),
         };
         Some((self.queue.pop_front()?, plan))
     }

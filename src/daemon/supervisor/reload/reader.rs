@@ -40,11 +40,12 @@ pub(crate) enum ReadError {
 
 impl ReadError {
     pub(super) fn to_plan(&self) -> Plan {
-        let needs_restart = matches!(self, Self::Rejected(UnusableConfig::NeedsRestart));
-        Plan::rejected(
-            if needs_restart { RejectionCode::NeedsRestart } else { RejectionCode::Configuration },
-            self.to_string(),
-        )
+        let code = match self {
+            Self::Rejected(UnusableConfig::NeedsRestart) => RejectionCode::NeedsRestart,
+            Self::Rejected(UnusableConfig::SkipsFiles(_)) => RejectionCode::NeedsForce,
+            _ => RejectionCode::Configuration,
+        };
+        Plan::rejected(code, self.to_string())
     }
 
     /// Returns why the configuration was rejected or could not be read, or `None` if that has been logged already.

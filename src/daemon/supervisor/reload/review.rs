@@ -12,6 +12,7 @@ use vrrpd_model::config::{Model, VrrpTakeover};
 use vrrpd_proto::plan::{self, ClusterFacts, Facts, Plan, ProbeResults};
 use vrrpd_proto::takeover::services::Condition;
 
+use super::skipped_files;
 use crate::daemon::ipc::state_records::{Records, name_hash};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::supervisor::children::ControlProcess;
@@ -36,6 +37,11 @@ pub(super) fn validate(
     policy: ReloadPolicy,
 ) -> Result<LoadedConfig, UnusableConfig> {
     let current = running.config;
+    // First, because a skipped file also causes other errors, such as an empty configuration.
+    if policy != ReloadPolicy::Force {
+        skipped_files::check(&current.sources, read.sources())?;
+    }
+
     let instances = || current.config.vrrp_model().instances;
     let mut config = read.for_reload(&current.global.place, current.servers(), instances)?;
     if policy != ReloadPolicy::Force
@@ -45,6 +51,15 @@ pub(super) fn validate(
     }
     config.errors.keep_times(&current.errors);
     Ok(config)
+}
+
+/// Like [`validate`], before an upgrade. The new binary judges the errors, because it may know more keywords.
+pub(super) fn validate_for_upgrade(
+    read: ReadResult,
+    running: &Running<'_>,
+) -> Result<LoadedConfig, UnusableConfig> {
+    skipped_files::check(&running.config.sources, read.sources())?;
+    validate(read, running, ReloadPolicy::Force)
 }
 
 /// A comparison of a valid configuration with the running one.

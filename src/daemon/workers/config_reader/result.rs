@@ -99,6 +99,9 @@ pub(crate) enum UnusableConfig {
     NeedsRestart,
     #[error("the authentication settings of vrrp_instance `{0}` are invalid and would put it in FAULT")]
     Authentication(String),
+    /// Files of the running configuration still exist, but would be skipped. The text names them and the repair.
+    #[error("{0}, or run `vrrpd reload --force` to drop those settings")]
+    SkipsFiles(String),
 }
 
 impl ReadResult {
@@ -155,6 +158,10 @@ impl ReadResult {
 
     pub(crate) fn errors(&self) -> &ConfigErrors {
         &self.config.errors
+    }
+
+    pub(crate) fn sources(&self) -> &Sources {
+        &self.config.sources
     }
 
     /// Returns the configuration's warnings and errors, one per line.

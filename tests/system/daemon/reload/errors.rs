@@ -1,6 +1,7 @@
 //! `vrrpd reload` and `vrrpd upgrade` do not apply new configuration errors, whereas SIGHUP and `--force` do.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use std::time::Duration;
 
@@ -160,4 +161,47 @@ fn another_block_from_the_same_template_has_no_new_error() {
         assert_eq!(status, Some(0), "{output}");
         lab.wait(LIMIT, "the new instance is MASTER", || node.has_address(&format!("10.0.0.{last}/24")));
     }
+}
+
+#[test]
+fn an_included_file_that_still_exists_is_skipped_only_by_a_forced_reload() {
+    let (lab, directory) = (Lab::new(1), tempfile::tempdir().unwrap());
+    let write = |name: &str, text: &str, mode| {
+        let path = directory.path().join(name);
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+        path
+    };
+    let instance = &CONFIGURATION[CONFIGURATION.find("vrrp_instance").unwrap()..];
+    let main = format!("global_defs {{\nvrrp_version 3\n}}\ninclude {}/*\n", directory.path().display());
+    write("web site", instance, 0o644);
+    write("old script", "exit 0\n", 0o755);
+    let deleted = write("deleted", "# unused\n", 0o644);
+    let node = start_master(&lab, &main);
+
+    write("new script", "exit 0\n", 0o755);
+    fs::remove_file(deleted).unwrap();
+    assert_eq!(run_command(&node, &["reload"]).0, Some(0), "no existing file is lost");
+
+    let path = write("web site", instance, 0o755);
+    let repair = format!("chmod a-x '{}'", path.display());
+    for command in [&["reload", "--dry-run"][..], &["reload"], &["upgrade"]] {
+        let (status, output) = run_command(&node, command);
+        assert!(status == Some(1) && output.contains(&format!("`{repair}`")), "{command:?}: {output}");
+    }
+    assert_eq!(exec_reload(&node), Some(1));
+    assert_eq!(problems(&node), ["reload_rejected"]);
+    assert!(Command::new("sh").args(["-c", &repair]).status().unwrap().success());
+    assert_eq!(run_command(&node, &["reload"]).0, Some(0));
+
+    fs::remove_file(&path).unwrap();
+    fs::create_dir(&path).unwrap();
+    assert!(run_command(&node, &["reload"]).1.contains("Restore the regular file"));
+    fs::remove_dir(&path).unwrap();
+    assert_eq!(node.host().count_removals(VIP), 0);
+
+    write("web site", instance, 0o755);
+    assert_eq!(run_command(&node, &["reload", "--dry-run", "--force"]).0, Some(0));
+    node.signal(Signal::SIGHUP);
+    lab.wait(LIMIT, "SIGHUP has skipped the file", || !node.has_address(VIP));
 }
