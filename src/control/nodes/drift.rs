@@ -12,7 +12,7 @@ use super::router::{Incompatibility, VirtualRouter};
 use super::router_table::RouterTable;
 
 /// Limit on the description of a difference, which may list any number of addresses.
-const MAX_TEXT_LEN: usize = 600;
+pub(super) const MAX_TEXT_LEN: usize = 600;
 
 /// Returns the findings for `inconsistencies`, and records in `table` those that separate an election. `compared` has
 /// the index in `cluster` of each node that was compared.

@@ -25,6 +25,7 @@ mod readiness;
 mod rejoin;
 mod reload;
 mod report;
+mod rivals;
 mod router;
 mod router_table;
 mod split_brain;

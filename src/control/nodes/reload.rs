@@ -12,7 +12,8 @@ use super::cluster::Cluster;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
 use super::report::NodeReport;
-use super::router::{Member, VirtualRouter};
+use super::rivals::{self, are_separated};
+use super::router::VirtualRouter;
 use super::topology::Topology;
 use super::view::{Contact, NodeView};
 
@@ -37,9 +38,12 @@ impl ReloadQuery {
         let after = self.views_after_reload(views);
         let cluster_after = Cluster::new(&after);
         let edited = Topology::new(&cluster_after);
-        let disagreements = disagreements(&edited);
+        let mut facts = ClusterFacts { disagreements: disagreements(&edited), ..ClusterFacts::default() };
+        if let Some(own) = cluster_after.report(local) {
+            rivals::add(&cluster, &own.settings, &mut facts);
+        }
         let Some(reports) = after.iter().map(NodeView::report).collect::<Option<Vec<_>>>() else {
-            return ClusterFacts { disagreements, ..ClusterFacts::default() };
+            return facts;
         };
 
         let pending_checks: Vec<_> = reports.iter().map(|report| self.pending_check(report)).collect();
@@ -50,7 +54,7 @@ impl ReloadQuery {
         if peers.len() < reports[local].instances.len() {
             add_missing_peers(&Topology::new(&cluster), &pending_checks, &mut peers);
         }
-        ClusterFacts { peers, disagreements, compatible: compatible(edited.comparison(), local) }
+        ClusterFacts { peers, compatible: compatible(edited.comparison(), local), ..facts }
     }
 
     fn views_after_reload(&self, views: &[NodeView]) -> Vec<NodeView> {
@@ -106,7 +110,8 @@ fn peers_of(
         return None;
     }
 
-    let is_isolated = router.members().all(|member| member.node == own.node || are_separated(own, member));
+    let is_isolated =
+        router.members().all(|member| member.node == own.node || are_separated(own.report, member.report));
     let mut peers = Peers { own_priority: own.report.priority, is_isolated, ..Peers::default() };
     for member in router.members().filter(|member| member.node != own.node) {
         let label = topology.cluster().label(member.node);
@@ -135,15 +140,6 @@ fn peers_of(
         }
     }
     Some(peers)
-}
-
-/// Whether both instances are MASTER, or one is and the other rejects its adverts.
-fn are_separated(own: Member<'_>, peer: Member<'_>) -> bool {
-    if own.is_master() {
-        peer.is_master() || peer.report.rejects_master
-    } else {
-        peer.is_master() && own.report.rejects_master
-    }
 }
 
 /// Returns the local instances that have a peer, unless any two nodes would reject each other's adverts.

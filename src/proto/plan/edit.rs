@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{Model, OwnInterface, SyncGroup, VrrpInstance, VrrpScript, VrrpTakeover};
 
+use super::facts::Facts;
 use super::pair::{Pair, match_remaining, pairs};
 
 /// The running configuration and the new one.
@@ -32,6 +33,12 @@ impl<'a> Edit<'a> {
 
     pub(super) fn models(&self) -> Pair<&'a Model> {
         Pair::Kept(self.old.model, self.new.model)
+    }
+
+    /// Whether new instances start in maintenance, because the whole node is in it.
+    pub(super) fn inherits_maintenance(&self, facts: &Facts) -> bool {
+        let removed = self.instances.iter().filter(|pair| pair.after().is_none()).count();
+        facts.node_maintenance > removed
     }
 
     /// Returns the instances except those that both configurations share, of which there may be thousands.

@@ -1,6 +1,7 @@
 //! What a plan needs to know besides the two configurations. Names are those of the running configuration.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +37,26 @@ pub struct ClusterFacts {
     pub disagreements: Vec<String>,
     /// The instances whose adverts every peer would accept, by their new names. Empty unless every node has answered.
     pub compatible: HashSet<String>,
+    /// The instances that the edit separates from a running node, by their new names.
+    pub rivals: BTreeMap<String, Rival>,
+    /// The nodes that follow each instance as their master, or that are its master.
+    pub partners: BTreeMap<String, Vec<Partner>>,
+}
+
+/// Another node that is or would become MASTER regardless of an instance on this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rival {
+    pub node: String,
+    /// The setting that keeps the two nodes from holding a common election, with its values.
+    pub difference: String,
+}
+
+/// Another node that evidently holds a common election with an instance before the reload, and is not in maintenance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Partner {
+    pub node: String,
+    /// The source address of that node's adverts.
+    pub source: Option<IpAddr>,
 }
 
 /// The other nodes of one virtual router.

@@ -15,10 +15,11 @@ mod planner;
 mod procedure;
 mod report;
 mod risks;
+mod second_master;
 mod servers;
 mod text;
 mod tracks;
 
-pub use facts::{ClusterFacts, Facts, Peers, PreemptingBackup, ProbeResults};
+pub use facts::{ClusterFacts, Facts, Partner, Peers, PreemptingBackup, ProbeResults, Rival};
 pub use planner::{changed_probes, plan};
 pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, PlanRejection, RejectionCode};

@@ -9,7 +9,10 @@ use super::edit::Edit;
 use super::facts::Facts;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan};
-use super::{changes, election, identity, interruptions, keywords, moves, procedure, risks, servers, tracks};
+use super::{
+    changes, election, identity, interruptions, keywords, moves, procedure, risks, second_master, servers,
+    tracks,
+};
 
 /// Returns the checks to try for [`Facts::probes`]: those with probes that are new, changed or tracked differently.
 pub fn changed_probes(old: &Model, new: &Model) -> Vec<VrrpScript> {
@@ -50,6 +53,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
 
     let mut isolated = add_split_brains(&edit, facts, &mut plan);
     isolated.extend(moves::add(&edit, facts, &mut plan));
+    isolated.extend(second_master::add(&edit, facts, &mut plan));
     isolated.extend(affected.iter().map(|affected| affected.instance));
     if !isolated.is_empty() {
         plan.procedure = procedure::with_maintenance(&edit, &isolated, !affected.is_empty());
@@ -73,8 +77,7 @@ fn changes_advertised_vips(pair: Pair<&VrrpInstance>, facts: &Facts) -> bool {
 
 /// Reports the new instances that start in maintenance because the whole node is in it.
 fn add_inherited_maintenance(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
-    let removed = edit.instances.iter().filter(|pair| pair.after().is_none()).count();
-    if facts.node_maintenance <= removed {
+    if !edit.inherits_maintenance(facts) {
         return;
     }
     for pair in &edit.instances {

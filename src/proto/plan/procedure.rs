@@ -10,6 +10,7 @@ use crate::doctor::quote;
 
 /// Above this number of names, a command uses `--all`.
 const MAX_NAMES: usize = 8;
+const ALL: &str = "--all";
 
 /// For an edit after which the nodes still hold a common election.
 pub(super) fn rolling() -> Vec<String> {
@@ -40,8 +41,11 @@ pub(super) fn with_maintenance<'a>(
     } else {
         ""
     };
-    let old = arguments(units);
-    let new = arguments(instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect());
+    let new_units = instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect();
+    // A new instance starts in maintenance only if the whole node is in it.
+    let adds_instance = instances.iter().any(|pair| pair.before().is_none());
+    let [old, new] =
+        [units, new_units].map(|names| if adds_instance { ALL.to_owned() } else { arguments(names) });
     let check =
         if stops_master { ", and check that `vrrpd status` reports no etcd or fencing problem" } else { "" };
     let mut steps = vec![
@@ -69,5 +73,5 @@ pub(super) fn with_maintenance<'a>(
 
 fn arguments(names: BTreeSet<&str>) -> String {
     let quoted: Option<Vec<_>> = names.into_iter().map(quote).collect();
-    quoted.filter(|names| names.len() <= MAX_NAMES).map_or("--all".to_owned(), |names| names.join(" "))
+    quoted.filter(|names| names.len() <= MAX_NAMES).map_or(ALL.to_owned(), |names| names.join(" "))
 }

@@ -131,7 +131,7 @@ fn a_wrong_probe_is_rejected_on_the_last_node_that_can_hold_the_vip() {
     master.write_configuration(&text(1, right).replace("priority 150", "priority 90"));
     expect(&master, "reload --dry-run", 0, "falls, and lb2 has 100");
     master.write_configuration(&text(1, right).replace("priority 150", "priority 150\nversion 3"));
-    expect(&master, "reload --dry-run", 0, "lb2 uses VRRPv2");
+    expect(&master, "reload --dry-run", 1, "lb2 uses VRRPv2");
 
     backup.write_configuration(&text(2, wrong));
     expect(&backup, "reload", 0, "connection refused");

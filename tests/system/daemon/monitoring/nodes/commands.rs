@@ -8,7 +8,7 @@ use crate::harness::cli::run_command;
 use crate::harness::node::Node;
 
 #[track_caller]
-fn assert_command(node: &Node, command: &str, status: i32, expected: &str) {
+pub(super) fn assert_command(node: &Node, command: &str, status: i32, expected: &str) {
     let (code, output) = run_command(node, &command.split(' ').collect::<Vec<_>>());
     assert!(code == Some(status) && output.contains(expected), "{command}: {code:?}: {output}");
 }
@@ -19,7 +19,7 @@ fn wait_for_view(site: &Site, node: &Node, text: &str) {
 }
 
 /// Starts two nodes with their configurations changed by `edit`, and waits until the second is a standby.
-fn start_pair(site: &Site, edit: impl Fn(usize, String) -> String) -> [Node; 2] {
+pub(super) fn start_pair(site: &Site, edit: impl Fn(usize, String) -> String) -> [Node; 2] {
     let nodes = [1, 2].map(|number| site.start(number, &edit(number, site.configuration(number, "", ""))));
     site.lab.wait(LIMIT, "lb2 is a standby", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
     nodes

@@ -10,5 +10,6 @@ mod drift;
 mod listeners;
 mod outages;
 mod polling;
+mod reloads;
 mod verified_moves;
 mod views;

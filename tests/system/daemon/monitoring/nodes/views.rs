@@ -105,7 +105,7 @@ fn the_exit_status_and_the_findings_follow_the_cluster() {
     wait_for_output(&second, 1, &["web differs: ", "10.0.0.77"]);
 
     second.write_configuration(&site.configuration(2, "", "").replace("router_id 51", "router_id 52"));
-    assert_eq!(run_command(&second, &["reload"]).0, Some(0));
+    assert_eq!(run_command(&second, &["reload", "--force"]).0, Some(0));
     wait_for_output(&first, 2, &["web (lb2)\n", "MASTER 150  -\n", "split brain"]);
 }
 
