@@ -43,6 +43,10 @@ pub struct Observation {
     pub routes: BTreeMap<RouteQuery, SelectedRoute>,
     /// The interfaces that pass their packets to a bridge, bond or similar interface instead of the IP layer.
     pub ports: BTreeMap<IfIndex, Port>,
+    /// The veth interfaces, and the bridges whose only ports are veth or TAP interfaces.
+    pub guest_links: BTreeSet<IfIndex>,
+    /// The interfaces of VIPs that have `proxy_arp` or `proxy_ndp`.
+    pub proxying: BTreeSet<(IfIndex, Family)>,
     pub firewall: Firewall,
     /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
     pub forwarding: BTreeMap<Family, bool>,

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use vrrpd_model::config::Prefix;
-use vrrpd_model::units::{IfIndex, is_link_local};
+use vrrpd_model::units::{Family, IfIndex, is_link_local};
 
 use super::code::Code;
 use super::observation::{Observation, SelectedRoute};
-use super::plan::RouteQuery;
+use super::plan::{RouteQuery, VipProbe};
 use super::report::Finding;
 use super::subnets::{Subnets, contains, halves, intersection, neighbor_in};
 use super::target::Target;
@@ -18,6 +18,8 @@ use crate::track::{Interfaces, Link};
 
 /// How the names of the bridges of Docker, Podman, CNI plugins, LXC, LXD, Incus and libvirt begin.
 const CONTAINER_BRIDGES: [&str; 7] = ["docker", "podman", "cni", "lxcbr", "lxdbr", "incusbr", "virbr"];
+/// Docker names the bridge of a network `br-`, followed by this many hexadecimal digits of the network's ID.
+const DOCKER_ID_DIGITS: usize = 12;
 
 /// The inputs for the finding about the replies of one instance's VIPs.
 pub(super) struct ReplyRoutes<'a> {
@@ -34,6 +36,8 @@ struct Clients {
     /// The lookups that must all leave by another interface. A route to only a part of the LAN, such as the address
     /// pool of a VPN server, is usually intended.
     queries: Vec<RouteQuery>,
+    /// The interface that has this range as its subnet, if its name does not show whether it leads to containers.
+    inner_interface: Option<IfIndex>,
 }
 
 impl ReplyRoutes<'_> {
@@ -43,7 +47,8 @@ impl ReplyRoutes<'_> {
 
     pub(super) fn finding(&self, observation: &Observation) -> Option<Finding> {
         for clients in self.client_ranges() {
-            let diverting_link = |query| self.diverting_link(&clients, observation.routes.get(query)?);
+            let diverting_link =
+                |query| self.diverting_link(&clients, observation.routes.get(query)?, observation);
             let links: Option<Vec<&Link>> = clients.queries.iter().map(diverting_link).collect();
             if let Some(link) = links.as_deref().and_then(<[_]>::first) {
                 return self.describe(&clients, link);
@@ -52,7 +57,7 @@ impl ReplyRoutes<'_> {
         None
     }
 
-    /// Returns the subnet of each VIP that this node holds, and its parts that a container network has too. On a backup,
+    /// Returns the subnet of each VIP that this node holds, and its parts that another interface has too. On a backup,
     /// the routes and rules for the VIP may not exist yet.
     fn client_ranges(&self) -> Vec<Clients> {
         let mut ranges = Vec::new();
@@ -63,19 +68,26 @@ impl ReplyRoutes<'_> {
                 continue;
             }
 
-            let mut add = |subnet: Prefix, parts: &[Prefix]| {
+            let mut add = |subnet: Prefix, parts: &[Prefix], inner_interface| {
                 let queries =
                     parts.iter().filter_map(|part| self.query(vip.address, vip.interface, *part)).collect();
-                ranges.push(Clients { vip: vip.address, interface: vip.interface, subnet, queries });
+                ranges.push(Clients {
+                    vip: vip.address,
+                    interface: vip.interface,
+                    subnet,
+                    queries,
+                    inner_interface,
+                });
             };
             if let Some(halves) = halves(subnet) {
-                add(subnet, &halves);
+                add(subnet, &halves, None);
             }
             for own in self.subnets.all() {
-                if self.interfaces.by_index(own.interface).is_some_and(is_container_bridge)
-                    && let Some(shared) = intersection(subnet, own.prefix)
-                {
-                    add(shared.subnet(), &[shared]);
+                let Some(shared) = intersection(subnet, own.prefix) else { continue };
+                if self.interfaces.by_index(own.interface).is_some_and(is_container_bridge) {
+                    add(shared.subnet(), &[shared], None);
+                } else if shared.length() > subnet.length() {
+                    add(shared.subnet(), &[shared], Some(own.interface));
                 }
             }
         }
@@ -103,10 +115,18 @@ impl ReplyRoutes<'_> {
     }
 
     /// Returns the interface of `route`, unless it leads to the clients or may well do so.
-    fn diverting_link(&self, clients: &Clients, route: &SelectedRoute) -> Option<&Link> {
+    fn diverting_link(
+        &self,
+        clients: &Clients,
+        route: &SelectedRoute,
+        observation: &Observation,
+    ) -> Option<&Link> {
         let link = self.interfaces.by_index(route.interface)?;
         if self.base_of(link.index) == self.base_of(clients.interface) {
             return None;
+        }
+        if let Some(inner) = clients.inner_interface {
+            return (link.index == inner && is_cut_off(link, clients, observation)).then_some(link);
         }
         if !link.up || link.noarp || is_container_bridge(link) {
             return Some(link);
@@ -127,7 +147,7 @@ impl ReplyRoutes<'_> {
         let Clients { vip, subnet, .. } = clients;
         let (own, other) = (&self.interfaces.by_index(clients.interface)?.name, &link.name);
         let message = format!("replies from {vip} to {subnet} leave by {other} instead of {own}");
-        let advice = if is_container_bridge(link) {
+        let advice = if is_container_bridge(link) || clients.inner_interface.is_some() {
             format!("give the container network on {other} a subnet that does not overlap the LAN")
         } else {
             let neighbor = clients.queries.first()?.destination;
@@ -139,10 +159,21 @@ impl ReplyRoutes<'_> {
     }
 }
 
+/// Whether `link` leads only to containers or virtual machines, which are no part of the clients' LAN.
+fn is_cut_off(link: &Link, clients: &Clients, observation: &Observation) -> bool {
+    // With proxy ARP or proxy NDP, a part of the LAN is routed to the guests on purpose.
+    let is_proxied = observation.proxying.contains(&(clients.interface, Family::of(clients.vip)));
+    let rounds = observation.vips.get(&VipProbe { interface: clients.interface, address: clients.vip });
+    let mut answers = rounds.into_iter().flatten().flat_map(|round| &round.answers);
+    let is_on_lan = answers.any(|mac| link.mac == Some(*mac));
+    observation.guest_links.contains(&link.index) && !is_proxied && !is_on_lan
+}
+
 fn is_container_bridge(link: &Link) -> bool {
     let name = link.name.as_str();
-    // Docker names a bridge after the ID of its network. Other names with this prefix, such as `br-lan`, are common.
-    let is_docker_network =
-        name.strip_prefix("br-").is_some_and(|id| id.chars().all(|c| c.is_ascii_hexdigit()));
+    // Other names with this prefix, such as `br-lan` and `br-100`, are common.
+    let is_docker_network = name
+        .strip_prefix("br-")
+        .is_some_and(|id| id.len() == DOCKER_ID_DIGITS && id.chars().all(|c| c.is_ascii_hexdigit()));
     is_docker_network || CONTAINER_BRIDGES.iter().any(|start| name.starts_with(start))
 }

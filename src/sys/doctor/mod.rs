@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::doctor::{Check, Observation, Plan};
-use vrrpd_proto::track::Interfaces;
+use vrrpd_proto::track::{Interfaces, Link};
 
 use self::balancer::Balancer;
 pub use self::firewalld::read_firewalld;
@@ -79,10 +79,12 @@ pub fn observe(
         observation.routes = routes::select_all(plan.routes.iter().copied(), &mut skips);
         // The same dump has just succeeded for `interfaces`.
         observation.ports = ports::read().unwrap_or_default();
+        observation.guest_links = ports::guest_links().unwrap_or_default();
         observation.balancer = balancer.finish(&mut skips);
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
         observation.without_arp_ignore = without_arp_ignore(plan, interfaces);
+        observation.proxying = proxying(plan, interfaces);
         observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");
         observation.listeners = listeners::read();
         observation.networkd_files = networkd::files_without_keep_configuration(interfaces);
@@ -91,19 +93,29 @@ pub fn observe(
     observation
 }
 
-/// The kernel uses the greater of an interface's `arp_ignore` and that of `all`.
 fn without_arp_ignore(plan: &Plan, interfaces: &Interfaces) -> BTreeSet<IfIndex> {
-    let is_zero = |name: &str| {
-        sysctl::read(&format!("net/ipv4/conf/{name}/arp_ignore")).is_ok_and(|value| value == "0")
-    };
-    if !is_zero("all") {
-        return BTreeSet::new();
-    }
+    let is_unset = |link: &Link| !link.noarp && interface_setting(link, Family::V4, "arp_ignore") == Some(0);
     let mut indexes: BTreeSet<IfIndex> = plan.vips.iter().map(|vip| vip.interface).collect();
-    indexes.retain(|index| {
-        interfaces.by_index(*index).is_some_and(|link| !link.noarp && is_zero(link.name.as_str()))
-    });
+    indexes.retain(|index| interfaces.by_index(*index).is_some_and(is_unset));
     indexes
+}
+
+fn proxying(plan: &Plan, interfaces: &Interfaces) -> BTreeSet<(IfIndex, Family)> {
+    let mut links: BTreeSet<_> =
+        plan.vips.iter().map(|vip| (vip.interface, Family::of(vip.address))).collect();
+    links.retain(|&(index, family)| {
+        let setting = if family == Family::V4 { "proxy_arp" } else { "proxy_ndp" };
+        interfaces.by_index(index).is_some_and(|link| interface_setting(link, family, setting) != Some(0))
+    });
+    links
+}
+
+/// Returns the greater of an interface's own value and that of `all`, as the kernel uses it.
+fn interface_setting(link: &Link, family: Family, setting: &str) -> Option<u8> {
+    let directory = if family == Family::V4 { "ipv4" } else { "ipv6" };
+    let read =
+        |name: &str| sysctl::read(&format!("net/{directory}/conf/{name}/{setting}")).ok()?.parse::<u8>().ok();
+    Some(read("all")?.max(read(link.name.as_str())?))
 }
 
 fn forwarding() -> BTreeMap<Family, bool> {

@@ -1,9 +1,9 @@
-//! Lists the interfaces that are ports of a bridge, bond or similar interface.
+//! Lists the interfaces that are ports of a bridge, bond or similar interface, and those that lead only to guests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use netlink_packet_route::link::{InfoPortKind, LinkAttribute, LinkInfo, LinkMessage};
+use netlink_packet_route::link::{InfoKind, InfoPortKind, LinkAttribute, LinkInfo, LinkMessage};
 use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, request_links};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::doctor::{Port, PortKind};
@@ -22,6 +22,26 @@ pub(super) fn read() -> io::Result<BTreeMap<IfIndex, Port>> {
         }
     }
     Ok(ports)
+}
+
+/// Returns the veth interfaces, and the bridges whose only ports are veth or TAP interfaces.
+pub(super) fn guest_links() -> io::Result<BTreeSet<IfIndex>> {
+    let mut candidates = BTreeSet::new();
+    let mut with_uplink = BTreeSet::new();
+    for entry in Requests::new()?.dump(&request_links())? {
+        let RouteNetlinkMessage::NewLink(link) = entry else { continue };
+        if has_type(&link, &[InfoKind::Bridge, InfoKind::Veth]) {
+            candidates.extend(IfIndex::new(link.header.index));
+        }
+        if !has_type(&link, &[InfoKind::Veth, InfoKind::Tun]) {
+            with_uplink.extend(controller_of(&link));
+        }
+    }
+    Ok(&candidates - &with_uplink)
+}
+
+fn has_type(link: &LinkMessage, types: &[InfoKind]) -> bool {
+    link_infos(link).iter().any(|info| matches!(info, LinkInfo::Kind(kind) if types.contains(kind)))
 }
 
 fn kind_of(link: &LinkMessage) -> Option<PortKind> {

@@ -15,6 +15,14 @@ fn add_link(name: &str, address: &str) -> String {
     )
 }
 
+/// Returns the commands for a bridge with one port, which `ip link add` creates from the arguments `port`.
+fn add_bridge(name: &str, address: &str, port: &str) -> String {
+    format!(
+        "ip link add {name} type bridge; ip link add port0 {port}; ip link set port0 master {name} up; \
+         ip link set {name} up; ip address add {address} dev {name}"
+    )
+}
+
 #[test]
 fn a_vip_on_another_interface_is_reported_until_arp_ignore_hides_it() {
     for setup in [
@@ -52,7 +60,9 @@ fn a_vpn_or_container_network_that_takes_the_replies_is_reported() {
             format!("{tunnel}; ip route add 2001:db8::/64 dev vpn0 table 52; ip -6 rule add lookup 52"),
             "vpn0",
         ),
-        (V3, add_link("br-0a1b2c3d", "10.0.0.193/26"), "br-0a1b2c3d"),
+        (V3, add_bridge("br-0a1b2c3d4e5f", "10.0.0.193/26", "link eth0 type macvlan"), "br-0a1b2c3d4e5f"),
+        (V3, add_bridge("backend", "10.0.0.193/26", "type veth peer name guest"), "backend"),
+        (V3Ipv6, add_bridge("backend", "2001:db8::1:1/112", "type veth peer name guest"), "backend"),
     ] {
         let site = Site::new((protocol, &[]));
         let _master = site.start(1, "MASTER");
@@ -67,8 +77,14 @@ fn routes_that_leave_the_lan_alone_cause_no_finding() {
     for setup in [
         add_link("docker0", "172.17.0.1/16"),
         // A second interface in the same LAN, whose route is preferred.
-        add_link("eth1", "10.0.0.11/24")
-            + "; ip route add 10.0.0.0/24 dev eth1 table 7; ip rule add lookup 7",
+        add_link("br-100", "10.0.0.11/24")
+            + "; ip route add 10.0.0.0/24 dev br-100 table 7; ip rule add lookup 7",
+        // A part of the LAN that is behind a bridge with an uplink, or that is routed to guests.
+        add_link("eth1", "198.51.100.2/24")
+            + ";"
+            + &add_bridge("br-100", "10.0.0.193/26", "link eth1 type macvlan"),
+        add_bridge("guests", "10.0.0.193/26", "type veth peer name guest")
+            + "; echo 1 > /proc/sys/net/ipv4/conf/eth0/proxy_arp",
         "ip route add default via 10.0.0.254 table 7; ip rule add from 10.0.0.100 lookup 7".to_owned(),
         format!(
             "{tunnel}; ip route add default dev wg0 table 7; ip rule add lookup 7; ip rule add lookup main suppress_prefixlength 0"
