@@ -41,6 +41,7 @@ pub enum Code {
     InterfaceIsPort,
     SubnetRouteDisplaced,
     RepliesDiverted,
+    ArpFlux,
     NoReplies,
     RealServerOffLink,
     UdpFlowsStuck,
@@ -48,7 +49,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 20] = [
+    const OF_NETWORK: [Self; 21] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -66,6 +67,7 @@ impl Code {
         Self::InterfaceIsPort,
         Self::SubnetRouteDisplaced,
         Self::RepliesDiverted,
+        Self::ArpFlux,
         Self::NoReplies,
         Self::RealServerOffLink,
         Self::UdpFlowsStuck,
@@ -92,6 +94,7 @@ impl Code {
             | Self::DirectorLoop
             | Self::SubnetRouteDisplaced
             | Self::RepliesDiverted
+            | Self::ArpFlux
             | Self::UdpFlowsStuck
             | Self::Migration(_) => Severity::Warning,
             _ => Severity::Error,
@@ -241,6 +244,16 @@ impl Code {
                               LAN, and Docker does if one of its networks overlaps the LAN.",
                 remedy: "Exclude the LAN from the VPN, or give the container network another subnet. If the route is \
                          intended, use `--allow replies-diverted`.",
+            },
+            Self::ArpFlux => Definition {
+                name: "arp-flux",
+                title: "a second interface answers ARP requests for a VIP",
+                explanation: "By default, Linux answers an ARP request for any of its addresses on every interface. If a \
+                              second interface is on the VIP's LAN, some clients send their packets there. They get no \
+                              answer if the firewall has other rules for that interface, as for a management network.",
+                remedy: "On every node, set the sysctls `arp_ignore=1` and `arp_announce=2` for the second interface, and \
+                         add them to /etc/sysctl.d/. Then run `vrrpd announce --all` on the master. If the firewall \
+                         accepts clients on both interfaces, you can use `--allow arp-flux` instead.",
             },
             Self::NoReplies => Definition {
                 name: "no-replies",

@@ -8,6 +8,7 @@ use vrrpd_model::config::{Model, OwnInterface, OwnKind, Transport, VrrpInstance}
 use vrrpd_model::units::{Family, IfIndex, IfName};
 
 use super::addresses::{Addresses, VipContext};
+use super::arp_flux::ArpFlux;
 use super::code::Code;
 use super::delivery::Delivery;
 use super::directors::{Directors, LoopCandidates};
@@ -299,6 +300,8 @@ impl<'a> Examination<'a> {
         report
             .findings
             .extend(ReplyRoutes { target, subnets, interfaces: self.interfaces }.finding(observation));
+        let own_table = &self.model.global.firewall.name;
+        ArpFlux { target, observation, interfaces: self.interfaces, own_table, shell: *shell }.add_to(report);
         // On a backup, the service may bind to the VIP after a failover.
         report.notes.extend(services.unreachable_note(target, subnets).filter(|_| holds_vip));
         report.notes.extend(subnets.note(target));

@@ -5,6 +5,7 @@
 
 mod addresses;
 mod adverts;
+mod arp_flux;
 mod code;
 mod daemon;
 mod definition;

@@ -37,6 +37,9 @@ pub struct Observation {
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,
     /// The interfaces of VIPs on which this host answers ARP requests for the addresses of all its interfaces.
     pub without_arp_ignore: BTreeSet<IfIndex>,
+    /// The interfaces that have answered a probe, but whose `arp_filter` or `rp_filter` keeps them from answering clients.
+    /// The kernel applies neither to a probe.
+    pub arp_filtering: BTreeSet<IfIndex>,
     /// The IPv4 senders of captured adverts, and unicast peers, that fail the reverse-path check.
     pub reverse_paths: Vec<ReversePath>,
     /// The results of [`super::Plan::routes`]. A destination without a unicast route is absent.

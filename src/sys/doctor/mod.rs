@@ -84,6 +84,7 @@ pub fn observe(
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
         observation.without_arp_ignore = without_arp_ignore(plan, interfaces);
+        observation.arp_filtering = arp_filtering(&observation, interfaces);
         observation.proxying = proxying(plan, interfaces);
         observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");
         observation.listeners = listeners::read();
@@ -98,6 +99,23 @@ fn without_arp_ignore(plan: &Plan, interfaces: &Interfaces) -> BTreeSet<IfIndex>
     let mut indexes: BTreeSet<IfIndex> = plan.vips.iter().map(|vip| vip.interface).collect();
     indexes.retain(|index| interfaces.by_index(*index).is_some_and(is_unset));
     indexes
+}
+
+fn arp_filtering(observation: &Observation, interfaces: &Interfaces) -> BTreeSet<IfIndex> {
+    const STRICT: u8 = 1;
+    let answers: BTreeSet<_> = observation.vips.values().flatten().flat_map(|round| &round.answers).collect();
+    let mut filtering = BTreeSet::new();
+    for link in interfaces.all().into_iter().filter(|link| link.mac.is_some_and(|mac| answers.contains(&mac)))
+    {
+        let read = |setting| interface_setting(link, Family::V4, setting).unwrap_or(0);
+        let has_address = interfaces.addresses_on(link.index).any(|(address, _)| address.is_ipv4());
+        let rp_filter = read("rp_filter");
+        // Even the loose filter drops everything on an interface without an address.
+        if read("arp_filter") != 0 || rp_filter == STRICT || rp_filter != 0 && !has_address {
+            filtering.insert(link.index);
+        }
+    }
+    filtering
 }
 
 fn proxying(plan: &Plan, interfaces: &Interfaces) -> BTreeSet<(IfIndex, Family)> {

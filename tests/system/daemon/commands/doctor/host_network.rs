@@ -103,3 +103,31 @@ fn a_route_metric_or_a_configured_source_alone_displaces_no_route() {
         site.expect(1, &[]);
     });
 }
+
+#[test]
+fn a_second_interface_that_answers_for_the_vip_is_reported_if_a_firewall_may_drop_its_clients() {
+    for_each(&[(V3, &[]), (V3, &["use_vmac"])], |site| {
+        let namespace = site.lab.host(1).namespace_name().to_owned();
+        site.lab.bridge.ip(&format!("link add second type veth peer name eth1 netns {namespace}"));
+        site.lab.bridge.ip("link set second master br0 up");
+        site.shell(1, "ip link set eth1 up; ip address add 10.0.0.11/24 dev eth1");
+        let _master = site.start(1, "MASTER");
+        site.lab.wait(LIMIT, "the interface is only a note", || {
+            let report = site.doctor(1);
+            report.status == Some(0) && report.json["instances"][0]["notes"].to_string().contains("eth1 also")
+        });
+
+        site.add_firewall(1, "input", "iifname != eth1 accept");
+        let report = site.expect(1, &["arp-flux"]);
+        report.assert_mentions("eth1.arp_ignore=1");
+        for filter in ["arp_filter", "rp_filter"] {
+            site.shell(1, &format!("echo 1 > /proc/sys/net/ipv4/conf/eth1/{filter}"));
+            site.expect(1, &[]);
+            site.shell(1, &format!("echo 0 > /proc/sys/net/ipv4/conf/eth1/{filter}"));
+        }
+
+        site.repair(1, &report);
+        site.expect(1, &[]);
+        assert!(site.pings(2, site.protocol.bare_vip()));
+    });
+}
