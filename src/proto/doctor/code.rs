@@ -42,6 +42,7 @@ pub enum Code {
     SubnetRouteDisplaced,
     RepliesDiverted,
     ArpFlux,
+    ConntrackFull,
     NoReplies,
     RealServerOffLink,
     UdpFlowsStuck,
@@ -49,7 +50,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 21] = [
+    const OF_NETWORK: [Self; 22] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -68,6 +69,7 @@ impl Code {
         Self::SubnetRouteDisplaced,
         Self::RepliesDiverted,
         Self::ArpFlux,
+        Self::ConntrackFull,
         Self::NoReplies,
         Self::RealServerOffLink,
         Self::UdpFlowsStuck,
@@ -254,6 +256,15 @@ impl Code {
                 remedy: "On every node, set the sysctls `arp_ignore=1` and `arp_announce=2` for the second interface, and \
                          add them to /etc/sysctl.d/. Then run `vrrpd announce --all` on the master. If the firewall \
                          accepts clients on both interfaces, you can use `--allow arp-flux` instead.",
+            },
+            Self::ConntrackFull => Definition {
+                name: "conntrack-full",
+                title: "the connection tracking table is full",
+                explanation: "The table has reached 99% of `nf_conntrack_max`. At that limit, the kernel drops the first \
+                              packet of new connections, including those of health checks. Established connections and \
+                              adverts usually continue, so the master can keep its VIPs.",
+                remedy: "Raise `net.netfilter.nf_conntrack_max` on every node, and add the setting to /etc/sysctl.d/. If \
+                         `conntrack -L` shows a flood or many idle connections, block the source or shorten the timeouts.",
             },
             Self::NoReplies => Definition {
                 name: "no-replies",

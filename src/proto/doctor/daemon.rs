@@ -8,6 +8,8 @@ use crate::health;
 const RESTORE_STANDBY: &str = "Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.";
 const REPAIR_MASTER: &str =
     "Repair the MASTER or correct its configuration. `vrrpd nodes` compares the nodes.";
+const ENLARGE_TABLE: &str =
+    "Make room in the conntrack table first, because a full table can cause this failure.";
 
 /// What the running daemon reports about one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,6 +45,21 @@ impl DaemonProblem {
         relations::explains(self.code, self.severity == Severity::Error, effect)
     }
 
+    /// Whether a host that cannot open new connections has this problem.
+    fn needs_connections(&self) -> bool {
+        use health::Code as Problem;
+        matches!(
+            self.code,
+            Problem::CheckFailed
+                | Problem::ClientProbeFailed
+                | Problem::RealServerDown
+                | Problem::QuorumLost
+                | Problem::ServiceFailed
+                | Problem::EtcdUnavailable
+                | Problem::MasterUnreachable
+        )
+    }
+
     /// Whether this is a difference between the nodes that keeps them from holding one election.
     fn is_mismatch(&self) -> bool {
         matches!(self.code, health::Code::ConfigMismatch | health::Code::VridMismatch)
@@ -76,6 +93,8 @@ impl DaemonView {
             has_critical_cause |= problem.severity == Severity::Error;
             if problem.is_mismatch() {
                 mismatches.push(problem.cause.clone());
+            } else if problem.needs_connections() && report.has_finding(Code::ConntrackFull) {
+                failures.push(CauseAndRemedy { remedy: ENLARGE_TABLE.to_owned(), ..problem.cause.clone() });
             } else {
                 failures.push(problem.cause.clone());
             }

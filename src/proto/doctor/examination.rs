@@ -16,7 +16,7 @@ use super::local_vips::LocalVips;
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
 use super::reply_routes::ReplyRoutes;
-use super::report::{Finding, InstanceReport, Report, Unchecked};
+use super::report::{Finding, InstanceReport, Report, ServerFinding, Unchecked};
 use super::routers::{self, Members};
 use super::services::Services;
 use super::shell::Shell;
@@ -24,7 +24,9 @@ use super::subnet_routes::SubnetRoutes;
 use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
-use super::{direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, virtual_servers};
+use super::{
+    conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, virtual_servers,
+};
 use crate::health;
 use crate::packet::format_addresses;
 use crate::track::Interfaces;
@@ -153,6 +155,7 @@ impl<'a> Examination<'a> {
             shell,
         };
 
+        let full_table = conntrack::finding(observation.conntrack, shell);
         for (settings, entry) in self.model.instances.iter().zip(&examined) {
             let view = observation.daemon.get(&settings.name);
             let mut instance = match entry {
@@ -171,12 +174,21 @@ impl<'a> Examination<'a> {
                 let finding = Finding::new(Code::NoVip, "every line that lists a VIP is invalid".to_owned());
                 instance.findings.push(Finding { notes: vec![Code::NoVip.remedy().to_owned()], ..finding });
             }
+            if let Some(finding) = &full_table {
+                conntrack::add_to(&mut instance, finding.clone());
+            }
             if let Some(view) = view {
                 view.add_to(&mut instance);
             }
             report.instances.push(instance);
         }
 
+        if self.model.instances.is_empty()
+            && let Some(server) = self.model.virtual_servers.first()
+            && let Some(finding) = full_table
+        {
+            report.servers.push(ServerFinding { service: server.service.clone(), finding });
+        }
         self.diagnose_forwarding(observation, forwarding_shell, &mut report);
         report.servers.extend(nat_replies::findings(self.model, &observation.balancer));
         report.servers.extend(direct_routing::findings(self.model, &observation.balancer));

@@ -7,6 +7,7 @@ mod addresses;
 mod adverts;
 mod arp_flux;
 mod code;
+mod conntrack;
 mod daemon;
 mod definition;
 mod delivery;
@@ -45,8 +46,8 @@ pub use difference::Difference;
 pub use examination::Examination;
 pub use firewalld::{Firewalld, Zones};
 pub use observation::{
-    BalancerObservation, Chain, Check, ConnectionSummary, Counters, EndpointTests, Firewall, Hook,
-    LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,
+    BalancerObservation, Chain, Check, ConnectionSummary, ConntrackUsage, Counters, EndpointTests, Firewall,
+    Hook, LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,
     ReversePath, SelectedRoute, Skipped, TableFamily, TestResult,
 };
 pub use plan::{BalancerPlan, Destination, Endpoint, Plan, RouteQuery, VipProbe};

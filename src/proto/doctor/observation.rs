@@ -51,6 +51,8 @@ pub struct Observation {
     /// The interfaces of VIPs that have `proxy_arp` or `proxy_ndp`.
     pub proxying: BTreeSet<(IfIndex, Family)>,
     pub firewall: Firewall,
+    /// `None` if connection tracking is not loaded.
+    pub conntrack: Option<ConntrackUsage>,
     /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
     pub forwarding: BTreeMap<Family, bool>,
     /// `net.ipv4.vs.backup_only`; `None` if IPVS is not loaded.
@@ -78,6 +80,15 @@ impl Observation {
     pub(super) fn can_send(&self, instance: &str) -> Option<bool> {
         self.daemon.get(instance)?.can_send
     }
+}
+
+/// The size of this network namespace's connection tracking table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConntrackUsage {
+    /// `net.netfilter.nf_conntrack_count`.
+    pub entries: u32,
+    /// `net.netfilter.nf_conntrack_max`; 0 for no limit.
+    pub limit: u32,
 }
 
 /// The route that the kernel selects for a destination.

@@ -666,3 +666,37 @@ fn a_vmac_is_moved_only_to_a_zone_that_accepts_adverts() {
         assert_eq!(host.finding().commands, expected, "{setting}");
     }
 }
+
+#[test]
+fn only_a_full_conntrack_table_is_reported() {
+    for (entries, limit, is_full) in
+        [(0, 1000, false), (900, 1000, false), (995, 1000, true), (5000, 0, false)]
+    {
+        let mut host = Host::new().master(ETH0);
+        host.observation.conntrack = Some(ConntrackUsage { entries, limit });
+        assert_eq!(host.codes() == ["conntrack-full"], is_full, "{entries} of {limit}");
+    }
+}
+
+#[test]
+fn a_full_conntrack_table_replaces_the_advice_about_the_firewall_and_the_service() {
+    let mut host = Host::new().master(ETH0).test_result(TestResult::Dropped).chain(
+        TableFamily::Inet,
+        "filter",
+        "input",
+        Hook::Input,
+        true,
+    );
+    host.observation.conntrack = Some(ConntrackUsage { entries: 1000, limit: 1000 });
+    host.shell.namespace = Some("blue");
+    let code = crate::health::Code::CheckFailed;
+    let cause =
+        CauseAndRemedy { message: "Check haproxy fails".to_owned(), remedy: code.remedy().to_owned() };
+    let problems = vec![DaemonProblem { code, severity: Severity::Error, cause }];
+    host.observation.daemon.insert("web".to_owned(), DaemonView { problems, ..DaemonView::default() });
+
+    let report = host.report().instances.remove(0);
+    let commands: Vec<_> = report.findings.iter().flat_map(|finding| &finding.commands).collect();
+    assert_eq!(commands, ["sysctl -w net.netfilter.nf_conntrack_max=2000"]);
+    assert!(report.causes[0].remedy.contains("conntrack table"), "{report:?}");
+}

@@ -1,4 +1,4 @@
-//! Reads what connection tracking has recorded about adverts and test packets.
+//! Reads what connection tracking has recorded about adverts and test packets, and how full its table is.
 //!
 //! The table is read from procfs, because a netlink request would load a kernel module.
 
@@ -6,10 +6,18 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::IpAddr;
 
+use vrrpd_proto::doctor::ConntrackUsage;
+
+use crate::kernel::sysctl;
 use crate::kernel::vrrp_socket::{AUTHENTICATION_HEADER, VRRP};
 
 /// Maximum number of entries to read. The kernel formats about this many in a second.
 const MAX_ENTRIES: usize = 200_000;
+
+pub(super) fn usage() -> Option<ConntrackUsage> {
+    let read = |name| sysctl::read(&format!("net/netfilter/nf_conntrack_{name}")).ok()?.parse().ok();
+    Some(ConntrackUsage { entries: read("count")?, limit: read("max")? })
+}
 
 /// The tracked VRRP and AH connections.
 pub(super) struct Connections(Vec<Connection>);

@@ -82,6 +82,7 @@ pub fn observe(
         observation.guest_links = ports::guest_links().unwrap_or_default();
         observation.balancer = balancer.finish(&mut skips);
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
+        observation.conntrack = conntrack::usage();
         observation.forwarding = forwarding();
         observation.without_arp_ignore = without_arp_ignore(plan, interfaces);
         observation.arp_filtering = arp_filtering(&observation, interfaces);

@@ -1,6 +1,11 @@
 //! Bridges, route metrics and NAT rules, which other software on the host sets up.
 
-use super::site::{LIMIT, Site, Variant, for_each};
+use std::fs;
+use std::process::{Command, Stdio};
+
+use tempfile::NamedTempFile;
+
+use super::site::{LIMIT, Report, Site, Variant, for_each};
 use crate::harness::cli::run_command;
 use crate::harness::protocol::HIGH;
 use crate::harness::protocol::Protocol::{V3, V3Ipv6, V3Ipv6Unicast, V3Unicast};
@@ -130,4 +135,23 @@ fn a_second_interface_that_answers_for_the_vip_is_reported_if_a_firewall_may_dro
         site.expect(1, &[]);
         assert!(site.pings(2, site.protocol.bare_vip()));
     });
+}
+
+/// The limit is shared by all network namespaces, so the test replaces the counter instead of filling the table.
+#[test]
+fn the_size_of_the_conntrack_table_is_compared_with_its_limit() {
+    let site = Site::new((V3, &[]));
+    site.add_firewall(1, "input", "ct state invalid drop; accept");
+    site.expect(1, &[]);
+
+    let file = NamedTempFile::new().unwrap();
+    fs::write(&file, site.protocol.configuration(1, HIGH, &[])).unwrap();
+    let script = "cd /proc/sys/net/netfilter; mount --bind nf_conntrack_max nf_conntrack_count; \
+                  exec \"$0\" doctor --json --for 1s -f \"$1\"";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-ec", script, env!("CARGO_BIN_EXE_vrrpd")]).arg(file.path());
+    let doctor = site.lab.host(1).namespace().inside(|| command.stdout(Stdio::piped()).spawn()).unwrap();
+    let report = Report::of(doctor);
+    assert_eq!((report.codes(), report.status), (vec!["conntrack-full"], Some(2)), "{}", report.json);
+    report.assert_mentions("nf_conntrack_max=");
 }
