@@ -101,7 +101,7 @@ groups:
       - alert: VrrpTrafficLost
         expr: |
           (
-            vrrpd_problem{severity="critical", code=~"duplicate_address|ipvs_rejected|sysctl_failed|vip_blocked"}
+            vrrpd_problem{severity="critical", code=~"default_route_lost|duplicate_address|ipvs_rejected|sysctl_failed|vip_blocked"}
             unless on (job, instance) max by (job, instance) (vrrpd_instance_state{state="master"}) == 0
           )
           or vrrpd_problem{severity="critical", code="service_stop_failed"}

@@ -75,6 +75,7 @@ open_enum! {
         File = "file",
         Process = "process",
         SyncGroup = "sync_group",
+        Route = "route",
     }
 }
 
@@ -95,6 +96,7 @@ impl From<ObjectKind> for ReportedObjectKind {
             ObjectKind::File => Self::File,
             ObjectKind::Process => Self::Process,
             ObjectKind::SyncGroup => Self::SyncGroup,
+            ObjectKind::Route => Self::Route,
         }
     }
 }

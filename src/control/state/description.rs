@@ -1,7 +1,7 @@
 //! The part of the configuration that any local user may see. It has no passwords, scripts or mail addresses.
 
 use std::borrow::Cow;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -146,7 +146,7 @@ impl Description {
                 groups.entry(name.as_str()).or_insert(&group.name);
             }
         }
-        let acting = instances_that_act_on_master(model);
+        let acting = model.instances_that_act_on_master();
         let timings: HashMap<_, _> =
             model.client_probes.iter().map(|one| (&one.instance, one.timing)).collect();
         let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
@@ -184,25 +184,6 @@ impl Description {
             settings: NodeSettings::of(model),
         }
     }
-}
-
-/// Returns the names of the instances for which a notify script, a FIFO or a service acts when they become MASTER.
-fn instances_that_act_on_master(model: &Model) -> HashSet<&String> {
-    let has_fifo = model.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
-    let mut names = HashSet::new();
-    for instance in model.instances.iter().filter(|instance| has_fifo || instance.notify.runs_on_master()) {
-        names.insert(&instance.name);
-    }
-    for takeover in model.takeovers.iter().filter(|takeover| takeover.services().next().is_some()) {
-        names.extend(&takeover.members);
-    }
-    // The script of one member may start the service behind the VIP of another.
-    for group in &model.sync_groups {
-        if group.notify.runs_on_master() || group.members.iter().any(|member| names.contains(member)) {
-            names.extend(&group.members);
-        }
-    }
-    names
 }
 
 impl InstanceDescription {

@@ -80,6 +80,26 @@ pub struct Model {
 }
 
 impl Model {
+    /// Returns the names of the instances for which a notify script, a FIFO or a service acts when they become MASTER.
+    pub fn instances_that_act_on_master(&self) -> HashSet<&String> {
+        let has_fifo = self.global.fifos.iter().any(|fifo| !fifo.virtual_servers_only);
+        let mut names = HashSet::new();
+        for instance in self.instances.iter().filter(|instance| has_fifo || instance.notify.runs_on_master())
+        {
+            names.insert(&instance.name);
+        }
+        for takeover in self.takeovers.iter().filter(|takeover| takeover.services().next().is_some()) {
+            names.extend(&takeover.members);
+        }
+        // The script of one member may start the service behind the VIP of another.
+        for group in &self.sync_groups {
+            if group.notify.runs_on_master() || group.members.iter().any(|member| names.contains(member)) {
+                names.extend(&group.members);
+            }
+        }
+        names
+    }
+
     /// Returns the `metrics` addresses that belong to a single node, in ascending order. There are none if a listener
     /// has the unspecified address. Loopback addresses, VIPs and static addresses are omitted.
     pub fn metrics_node_addresses(&self) -> Vec<IpAddr> {

@@ -43,6 +43,7 @@ pub enum Code {
     RepliesDiverted,
     ArpFlux,
     ConntrackFull,
+    RouteLost,
     NoReplies,
     RealServerOffLink,
     UdpFlowsStuck,
@@ -50,7 +51,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 22] = [
+    const OF_NETWORK: [Self; 23] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -70,6 +71,7 @@ impl Code {
         Self::RepliesDiverted,
         Self::ArpFlux,
         Self::ConntrackFull,
+        Self::RouteLost,
         Self::NoReplies,
         Self::RealServerOffLink,
         Self::UdpFlowsStuck,
@@ -265,6 +267,14 @@ impl Code {
                               adverts usually continue, so the master can keep its VIPs.",
                 remedy: "Raise `net.netfilter.nf_conntrack_max` on every node, and add the setting to /etc/sysctl.d/. If \
                          `conntrack -L` shows a flood or many idle connections, block the source or shorten the timeouts.",
+            },
+            Self::RouteLost => Definition {
+                name: "route-lost",
+                title: "the running daemon has seen the default route disappear",
+                explanation: "The kernel deletes the routes of an interface that is set down, and does not restore them. \
+                              The node still holds its VIPs, but cannot answer clients behind a router. The severity is \
+                              that of the daemon's problem `default_route_lost`.",
+                remedy: crate::health::Code::DefaultRouteLost.remedy(),
             },
             Self::NoReplies => Definition {
                 name: "no-replies",

@@ -75,8 +75,8 @@ impl DaemonView {
     /// Adds to what the examination of the host has found for the instance.
     pub(super) fn add_to(&self, report: &mut InstanceReport) {
         for DaemonProblem { code, severity, cause } in &self.problems {
-            if *code == health::Code::SysctlFailed {
-                let finding = Finding::new(Code::SysctlUnset, cause.message.clone());
+            if let Some(code) = finding_for(*code) {
+                let finding = Finding::new(code, cause.message.clone());
                 report.findings.push(Finding {
                     severity: *severity,
                     notes: vec![cause.remedy.clone()],
@@ -112,12 +112,13 @@ impl DaemonView {
         use health::Code as Problem;
         let code = problem.code;
         match code {
-            // The verdict and the finding `sysctl-unset` state these.
+            // The verdict and the findings state these.
             Problem::SplitBrain
             | Problem::NoMaster
             | Problem::MasterFailing
             | Problem::NoStandby
-            | Problem::SysctlFailed => false,
+            | Problem::SysctlFailed
+            | Problem::DefaultRouteLost => false,
             // Without an error, the finding `not-served` quotes the verdict.
             Problem::ClientProbeFailed => {
                 report.has_error()
@@ -167,5 +168,14 @@ impl DaemonView {
         report
             .causes
             .push(CauseAndRemedy { message, remedy: remedy.unwrap_or_else(|| usual_remedy.to_owned()) });
+    }
+}
+
+/// Returns the finding for a fault of the host that only the daemon can detect.
+fn finding_for(problem: health::Code) -> Option<Code> {
+    match problem {
+        health::Code::SysctlFailed => Some(Code::SysctlUnset),
+        health::Code::DefaultRouteLost => Some(Code::RouteLost),
+        _ => None,
     }
 }

@@ -53,7 +53,7 @@ pub use commands::{
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
 pub use instance_ref::InstanceRef;
-pub use problems::{blocked_vips, stray_vips};
+pub use problems::{DefaultRoute, DefaultRoutes, blocked_vips, stray_vips};
 pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;

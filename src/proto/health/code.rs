@@ -76,6 +76,7 @@ pub enum Code {
     AdvertsMissing,
     MetricsUnavailable,
     MailFailed,
+    DefaultRouteLost,
 }
 
 /// The fixed properties of a [`Code`].
@@ -107,6 +108,7 @@ impl Code {
         Self::ConfigMismatch,
         Self::VipMissing,
         Self::VipBlocked,
+        Self::DefaultRouteLost,
         Self::SysctlFailed,
         Self::ResetUnavailable,
         Self::DrainUnavailable,
@@ -299,6 +301,13 @@ impl Code {
                 Critical,
                 "VIP or route missing on the MASTER",
                 "Correct the address, route or rule that the kernel rejects, then run `vrrpd reload`.",
+            ),
+            Self::DefaultRouteLost => (
+                "default_route_lost",
+                Critical,
+                "Default route lost",
+                "Make sure that the host's network configuration restores the default route when its interface comes up. \
+                 If the route was removed on purpose, run `vrrpd upgrade`, which clears this problem without a failover.",
             ),
             Self::SysctlFailed => (
                 "sysctl_failed",

@@ -34,6 +34,8 @@ pub enum ObjectKind {
     /// One of vrrpd's own processes: `vrrp`, `checker`, `check_client`, `bfd`, `control` or `etcd`.
     Process,
     SyncGroup,
+    /// The default route of an address family, which is its name.
+    Route,
 }
 
 impl ObjectKind {
@@ -54,6 +56,7 @@ impl ObjectKind {
             Self::File => "file",
             Self::Process => "process",
             Self::SyncGroup => "sync_group",
+            Self::Route => "route",
         }
     }
 }

@@ -60,7 +60,10 @@ pub use own_interface::{OwnInterfaces, Removal, choose_names};
 pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
 pub use route_lookup::{SelectedRoute, route_to};
-pub use routing::{AddressChange, RejectedRouting, RemovedRouting, RoutingError, RoutingTables};
+pub use routing::{
+    AddressChange, DefaultRouteWatch, RejectedRouting, RemovedRouting, RoutingError, RoutingTables,
+    default_routes, lacks_default_route,
+};
 pub use sysctl::{ChangedSetting, UnmetSetting, is_forwarding_off};
 pub use tcp_reset::{TcpReset, TcpResetError};
 pub(crate) use timer::or_pending;

@@ -7,6 +7,7 @@ mod backlog;
 mod burst;
 mod client_probes;
 mod connection_reset;
+mod default_routes;
 mod drains;
 mod driver;
 mod etcd_clients;

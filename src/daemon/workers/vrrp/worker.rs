@@ -14,7 +14,7 @@ use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
 use vrrpd_proto::drain::DrainEvent;
-use vrrpd_proto::engine::{Engine, Event, stray_vips};
+use vrrpd_proto::engine::{DefaultRoute, Engine, Event, stray_vips};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
@@ -22,6 +22,7 @@ use vrrpd_sys::script::release_units;
 use vrrpd_sys::{os, process_settings};
 
 use super::client_probes::{CheckedRun, ClientProbes};
+use super::default_routes::DefaultRouteMonitor;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
 use super::probe_results::{ProbeResults, ResultBatch};
@@ -107,6 +108,7 @@ struct Worker {
     reloader: Reloader,
     monitor: LinkMonitor,
     watches: Watches,
+    default_routes: DefaultRouteMonitor,
     tap: MasterTap,
     /// Receives the states of BFD sessions.
     sessions: Listener,
@@ -140,6 +142,7 @@ enum Wake {
     Turn,
     Event(Event<'static>),
     Link(LinkChange),
+    DefaultRoutes(Vec<DefaultRoute>),
     /// The advert tap has captured a packet.
     Tapped,
     Sessions(Vec<bfd::SessionUpdate>),
@@ -195,6 +198,7 @@ impl Worker {
             reloader,
             monitor,
             watches,
+            default_routes: DefaultRouteMonitor::start(),
             tap: MasterTap::default(),
             sessions,
             probes,
@@ -313,6 +317,7 @@ impl Worker {
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
                 results = self.probes.next() => Ok(Wake::Probed(results)),
                 runs = self.client_probes.next_runs() => Ok(Wake::ClientRuns(runs)),
+                routes = self.default_routes.next() => Ok(Wake::DefaultRoutes(routes)),
                 () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
             }
@@ -343,6 +348,7 @@ impl Worker {
             }
             Wake::Event(event) | Wake::Executor(Outcome::Event(event)) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
+            Wake::DefaultRoutes(routes) => self.default_routes.record(self.driver.engine(), routes),
             Wake::Tapped => self.handle_tapped(),
             Wake::ClientRuns(runs) => {
                 self.client_probes.record_runs(kernel::now(), self.driver.engine(), runs)
@@ -401,6 +407,7 @@ impl Worker {
                 if first == 0 {
                     problems.extend(self.driver.problems());
                     problems.extend(self.executor.problems(now, self.driver.engine()));
+                    problems.extend(self.default_routes.problems(now, self.driver.engine()));
                     // The backlog may be about to remove them.
                     if self.executor.is_backlog_empty() {
                         problems.extend(stray_vips(
@@ -517,6 +524,7 @@ impl Worker {
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.request_client_probes();
+        self.default_routes.record_initial_routes(self.driver.engine(), &self.executor);
         self.saved.save_scripts(self.executor.notify_scripts());
         self.report_unsaved_scripts();
         self.report_etcd_fallback();

@@ -1,6 +1,7 @@
 //! Derives the health problems of the VRRP process from the engine's state.
 
 mod blocked_vips;
+mod default_routes;
 mod impairments;
 mod mismatch;
 mod page;
@@ -9,6 +10,7 @@ mod stray_vips;
 mod tracked;
 
 pub use blocked_vips::blocked_vips;
+pub use default_routes::{DefaultRoute, DefaultRoutes};
 pub(super) use impairments::Impairments;
 pub(super) use page::ProblemView;
 pub use stray_vips::stray_vips;

@@ -8,7 +8,7 @@ mod metrics;
 use std::net::IpAddr;
 
 pub(super) use matching::{
-    describes, family_of, has_all_of, key_of, source, split_multipath, to_remove_exact,
+    describes, family_of, has_all_of, ip, key_of, source, split_multipath, to_remove_exact,
 };
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
 use netlink_packet_route::AddressFamily;

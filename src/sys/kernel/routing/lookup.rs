@@ -18,7 +18,7 @@ use crate::kernel::route;
 
 /// The dummy address of RFC 7600, which normally only a default route covers. A lookup of 0.0.0.0 finds the loopback
 /// interface.
-const DUMMY_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+pub(super) const DUMMY_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
 
 /// Whether the kernel forwards by this route, with its configured source address. A route may exist without being
 /// selected, as behind a lower metric or a policy rule.

@@ -30,7 +30,7 @@ const GROUPS: u32 = libc::RTMGRP_IPV4_ROUTE.cast_unsigned()
 /// Offset of the routing protocol in a netlink route message.
 const PROTOCOL: u32 = HEADER as u32 + 5;
 /// Offsets of the message type, the flags and the port of its originator in a netlink header.
-const MESSAGE_TYPE: u32 = 4;
+pub(super) const MESSAGE_TYPE: u32 = 4;
 const FLAGS: u32 = 6;
 const PORT: u32 = 12;
 

@@ -7,6 +7,7 @@ mod views;
 mod balancing;
 mod blocked_calls;
 mod daemon;
+mod default_routes;
 mod network;
 mod takeover;
 mod tracking;
