@@ -166,7 +166,9 @@ fn is_cut_off(link: &Link, clients: &Clients, observation: &Observation) -> bool
     let rounds = observation.vips.get(&VipProbe { interface: clients.interface, address: clients.vip });
     let mut answers = rounds.into_iter().flatten().flat_map(|round| &round.answers);
     let is_on_lan = answers.any(|mac| link.mac == Some(*mac));
-    observation.guest_links.contains(&link.index) && !is_proxied && !is_on_lan
+    // An operator who names a bridge such as `br-100` has also chosen its subnet.
+    let is_operators = link.name.as_str().starts_with("br-");
+    observation.guest_links.contains(&link.index) && !is_proxied && !is_on_lan && !is_operators
 }
 
 fn is_container_bridge(link: &Link) -> bool {

@@ -83,6 +83,7 @@ fn routes_that_leave_the_lan_alone_cause_no_finding() {
         add_link("eth1", "198.51.100.2/24")
             + ";"
             + &add_bridge("br-100", "10.0.0.193/26", "link eth1 type macvlan"),
+        add_bridge("br-100", "10.0.0.193/26", "type veth peer name guest"),
         add_bridge("guests", "10.0.0.193/26", "type veth peer name guest")
             + "; echo 1 > /proc/sys/net/ipv4/conf/eth0/proxy_arp",
         "ip route add default via 10.0.0.254 table 7; ip rule add from 10.0.0.100 lookup 7".to_owned(),
