@@ -70,6 +70,7 @@ fn parse_codes(
     for arg in args {
         codes.extend(arg.to_string_lossy().split(',').map(str::to_owned));
     }
+    codes.retain(|code| !lint::RETIRED.contains(&code.as_str()));
     match codes.iter().find(|code| valid().all(|other| other != *code)) {
         Some(code) => Err(UnknownCode { option, code: code.clone(), similar: nearest(code, valid()) }),
         None => Ok(codes),

@@ -266,3 +266,16 @@ fn explain_lists_the_members() {
         output.status.success() && text.contains("\n  weight-too-small ") && !text.contains("short-interval")
     );
 }
+
+#[test]
+fn services_may_preempt_and_the_retired_code_is_still_accepted() {
+    let services = Both(
+        "virtual_server 192.0.2.101",
+        "vrrp_service fs {\nagent /bin/true\n}\n# vrrpd: allow services-with-preemption\n\
+         vrrp_takeover web {\nservices {\nfs\n}\n}\nvirtual_server 192.0.2.101",
+    );
+    for option in ["--deny failover", "--deny services-with-preemption", "--allow services-with-preemption"] {
+        let output = run(services, &format!("check --cluster {option}"));
+        assert!(output.status.success() && output.stderr.is_empty(), "{option}: {output:?}");
+    }
+}

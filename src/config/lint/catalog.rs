@@ -392,15 +392,6 @@ pub static ALL: &[Lint] = &[
         remedy: "List the same services on every node.",
     },
     Lint {
-        code: "services-with-preemption",
-        title: "preemption without a lease runs services on two nodes",
-        why: "A higher-priority node that returns preempts the master and starts its services while the master is \
-              still stopping them. A file system may then be mounted twice.",
-        example: "vrrp_instance web { priority 150 ... }           # without nopreempt\nvrrp_takeover web { services { fs address } }    # without a lease",
-        remedy: "Set `state BACKUP` and `nopreempt` on all nodes, or add a `lease`. Allow the lint if the services \
-              may safely overlap.",
-    },
-    Lint {
         code: "short-detection",
         title: "a BFD detection time is too short for a loaded host",
         why: "The neighbor declares the session down after `multiplier` intervals without a packet. A loaded host \

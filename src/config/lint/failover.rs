@@ -25,7 +25,6 @@ pub const MEMBERS: &[&str] = &[
     "server-group-too-large",
     "servers-differ",
     "services-differ",
-    "services-with-preemption",
     "short-prefix",
     "strict-drops-packets",
     "unchecked-real-server",

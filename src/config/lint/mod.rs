@@ -17,7 +17,6 @@ mod script_user;
 mod scripts;
 mod servers;
 mod subnets;
-mod takeovers;
 #[cfg(test)]
 mod tests;
 mod traffic;
@@ -33,6 +32,9 @@ use vrrpd_model::config::Model;
 
 /// The code of [`nothing_to_run`].
 pub const NOTHING_TO_RUN: &str = "nothing-to-run";
+
+/// The codes that an earlier version has reported. `--allow` and `--deny` accept them, and they select nothing.
+pub const RETIRED: &[&str] = &["services-with-preemption"];
 
 /// Returns the documentation of every lint code and problem code, lints first. [`Lint::title`] is a one-line summary.
 pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
@@ -85,7 +87,6 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     servers::lint(model, &mut found);
     bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);
-    takeovers::lint(model, &mut found);
     nodes::lint(model, &mut found);
     found
 }

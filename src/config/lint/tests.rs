@@ -272,19 +272,6 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             with_session("", "up weight -60\n }\n nopreempt\n track_bfd {"),
             with_session("", "up"),
         ),
-        (
-            "services-with-preemption",
-            instance("a", 1, VIP) + &takeover("a", ""),
-            instance("a", 1, &format!("state BACKUP\n nopreempt\n {VIP}")) + &takeover("a", ""),
-        ),
-        (
-            "services-with-preemption",
-            GROUP.to_owned()
-                + &instance("a", 1, &format!("nopreempt\n {VIP}"))
-                + &instance("c", 2, &VIP.replace("100", "101"))
-                + &takeover("g", ""),
-            instance("a", 1, VIP) + &takeover("a", LEASE),
-        ),
         ("address-twice", both("100"), both("101")),
         (
             "strict-drops-packets",
