@@ -185,20 +185,14 @@ fn the_default_check_passes_and_names_the_option_only_if_it_matters() {
 }
 
 #[test]
-fn a_member_is_allowed_by_its_code_and_by_the_code_that_it_had_before() {
+fn a_member_is_allowed_by_its_code() {
     let unquoted = Both(SCRIPT, "/usr/bin/pgrep haproxy");
-    for allowed in ["broken-command", "remark"] {
-        assert!(
-            run(unquoted, &format!("check --deny failover --allow {allowed}")).status.success(),
-            "{allowed}"
-        );
-    }
-    assert_eq!(run(unquoted, "check --deny remark").status.code(), Some(5));
-    assert_eq!(run(unquoted, "check --deny failover --allow odd-character").status.code(), Some(5));
+    assert!(run(unquoted, "check --deny failover --allow broken-command").status.success());
+    assert_eq!(run(unquoted, "check --deny failover --allow remark").status.code(), Some(5));
 
     for edit in [
-        Both(SCRIPT, "/usr/bin/pgrep haproxy # vrrpd: allow remark"),
-        Both(SCRIPT, "\u{201c}/usr/bin/check\u{201d} # vrrpd: allow odd-character"),
+        Both(SCRIPT, "/usr/bin/pgrep haproxy # vrrpd: allow broken-command"),
+        Both(SCRIPT, "\u{201c}/usr/bin/check\u{201d} # vrrpd: allow odd-character-in-command"),
         Both(
             "    track_script {",
             "nopreempt\ntrack_script { # vrrpd: allow nopreempt-with-weight,weight-too-small",

@@ -46,14 +46,9 @@ pub fn find(code: &str) -> Option<&'static Lint> {
     all().find(|lint| lint.code == code)
 }
 
-/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`. A code that was split off
-/// another is also selected by that one, with which version 1.1.0 reports its problems.
+/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`.
 pub fn selects(selector: &str, code: &str) -> bool {
     selector == code
-        || matches!(
-            (selector, code),
-            ("remark", "broken-command") | ("odd-character", "odd-character-in-command")
-        )
 }
 
 /// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.
