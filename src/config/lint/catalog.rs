@@ -103,6 +103,15 @@ pub static ALL: &[Lint] = &[
         remedy: "Probe one of the instance's VIPs.",
     },
     Lint {
+        code: "client-probe-of-other-vip",
+        title: "a client probe probes the VIP of another instance",
+        why: "That VIP can be on another node, so its answer shows nothing about this instance. vrrpd does not run \
+              the line, and it verifies no move. The VIPs of one sync group are exempt. `client-probe-not-of-vip` \
+              also selects this code.",
+        example: "vrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } ... }\nvrrp_instance web2 { client_probe tcp 10.0.0.100:80 ... }      # a copy of web",
+        remedy: "Probe one of the instance's own VIPs.",
+    },
+    Lint {
         code: "client-probe-of-virtual-server",
         title: "a client probe cannot reach the master",
         why: "The backup has the same virtual server as the master. Its own IPVS table would take the probe's \

@@ -1,7 +1,7 @@
 //! Lints for the `client_probe` lines of a `vrrp_instance`.
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::config::{Model, Probe, ProbeHost, VrrpInstance};
+use vrrpd_model::config::{InstanceVip, Model, Probe, ProbeHost, VipIndex, VrrpInstance};
 
 use super::Finding;
 
@@ -10,6 +10,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         return;
     }
     let traffic = model.balanced_traffic(&[]);
+    let vips = VipIndex::new(model);
     let instances: FxHashMap<&str, &VrrpInstance> =
         model.instances.iter().map(|instance| (instance.name.as_str(), &**instance)).collect();
 
@@ -22,7 +23,13 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         };
 
         for probe in &client_probe.probes {
-            if let Some(host) = other_host(probe, instance) {
+            if let Some(InstanceVip { vip, instance: other }) = vips.foreign_vip(name, probe) {
+                let text = format!(
+                    "`{probe}` probes {vip}, which is not a VIP of `{name}` but of `{other}`, so vrrpd does not run \
+                     it; probe a VIP of `{name}`"
+                );
+                add("client-probe-of-other-vip", text);
+            } else if let Some(host) = other_host(probe, instance) {
                 let text = format!(
                     "`{probe}` probes {host}, which is not a VIP of `{name}`, so its result does not show whether \
                      clients are served; probe the VIP"

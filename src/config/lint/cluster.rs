@@ -50,8 +50,7 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
 
 /// Whether a comment in a block of the same name allows a finding, on any node.
 fn is_allowed(nodes: &[Member<'_>], finding: &Finding) -> bool {
-    let mut allowing_blocks = nodes.iter().filter_map(|node| node.model.allowed_lints.get(finding.code));
-    allowing_blocks.any(|blocks| blocks.contains(&finding.name))
+    nodes.iter().any(|node| super::is_allowed(node.model, finding))
 }
 
 fn settings_with_secrets(model: &Model) -> NodeSettings {

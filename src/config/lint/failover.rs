@@ -11,6 +11,7 @@ pub const MEMBERS: &[&str] = &[
     "address-twice",
     "broken-command",
     "checks-from-vip",
+    "client-probe-of-other-vip",
     "drain-with-role",
     "fencing-differs",
     "groups-differ",

@@ -46,9 +46,17 @@ pub fn find(code: &str) -> Option<&'static Lint> {
     all().find(|lint| lint.code == code)
 }
 
-/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`.
+/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`. A code that was split off
+/// another is also selected by that one, with which version 1.2.0 reports its problems.
 pub fn selects(selector: &str, code: &str) -> bool {
-    selector == code
+    const SPLIT_OFF: &[(&str, &str)] = &[("client-probe-not-of-vip", "client-probe-of-other-vip")];
+    selector == code || SPLIT_OFF.contains(&(selector, code))
+}
+
+/// Whether a comment in the block that `finding` refers to allows it.
+pub fn is_allowed(model: &Model, finding: &Finding) -> bool {
+    let mut comments = model.allowed_lints.iter();
+    comments.any(|(selector, blocks)| selects(selector, finding.code) && blocks.contains(&finding.name))
 }
 
 /// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.

@@ -173,6 +173,16 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80")),
         ),
         (
+            "client-probe-of-other-vip",
+            with_other(instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.101:80"))),
+            with_other(instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80"))),
+        ),
+        (
+            "client-probe-not-of-vip",
+            grouped(with_other(instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.101:80")))),
+            grouped(with_other(instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:80")))),
+        ),
+        (
             "client-probe-locks-out",
             instance("a", 1, &format!("{VIP}\n client_probe tcp 10.0.0.100:3306")),
             instance("a", 1, &format!("{VIP}\n client_probe http://10.0.0.100:9200/")),

@@ -27,6 +27,7 @@ mod snmp;
 mod sync_group;
 mod takeover;
 mod track;
+mod vip_index;
 pub mod virtual_server;
 mod vrrp_instance;
 mod vrrp_script;
@@ -67,6 +68,7 @@ pub use takeover::{
 pub use track::{
     InitialContent, Linkbeat, ParameterMatch, RoleChecks, TrackFile, TrackProcess, Tracked, UpDownDelay,
 };
+pub use vip_index::{InstanceVip, VipIndex};
 pub use virtual_server::{VirtualServer, VirtualServerGroup};
 pub use vrrp_instance::{
     AnnounceSchedule, ExtraAnnouncements, InitialState, InstanceKey, OldChecksum, Preemption, TrackInterface,

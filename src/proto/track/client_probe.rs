@@ -38,6 +38,8 @@ pub enum PauseReason {
     Translated(IpAddr),
     /// The master does not have this VIP, and has never been seen to have it.
     NewVip(IpAddr),
+    /// This VIP belongs to an instance that can have another master.
+    ForeignVip(IpAddr),
 }
 
 impl fmt::Display for PauseReason {
@@ -53,6 +55,7 @@ impl fmt::Display for PauseReason {
                 write!(f, "a NAT rule on this node redirects the probe of {address}")
             }
             Self::NewVip(address) => write!(f, "the master does not have {address} yet"),
+            Self::ForeignVip(address) => write!(f, "{address} is the VIP of another instance"),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use rustc_hash::FxHashSet;
-use vrrpd_model::config::{ClientProbe, ProbeEndpoint, ProbeHost, VrrpInstance};
+use vrrpd_model::config::{ClientProbe, ProbeEndpoint, ProbeHost, VipIndex, VrrpInstance};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::Engine;
 use vrrpd_proto::track::{Interfaces, PauseReason};
@@ -14,6 +14,8 @@ use vrrpd_sys::kernel::{SelectedRoute, neighbor_cache, route_to};
 pub(super) struct Destinations {
     /// The hosts of each line.
     lines: Vec<Vec<ProbeHost>>,
+    /// The lines that probe the VIP of another instance. They never run, because another node may answer them.
+    foreign: Vec<SkippedLine>,
     /// The destination that a virtual server of this node has.
     balanced: Option<ProbeEndpoint>,
     /// The addresses that this node has held, or that have answered. A master that lacks one of them causes an outage,
@@ -43,7 +45,7 @@ impl Route {
     }
 }
 
-/// A line whose VIP the master does not have yet.
+/// A line that does not run, because the master need not have its VIP.
 #[derive(Clone, Copy)]
 pub(super) struct SkippedLine {
     pub(super) position: usize,
@@ -51,16 +53,34 @@ pub(super) struct SkippedLine {
 }
 
 impl Destinations {
-    pub(super) fn new(client_probe: &ClientProbe, engine: &Engine, previous: Option<Self>) -> Self {
+    pub(super) fn new(
+        client_probe: &ClientProbe,
+        engine: &Engine,
+        vips: &VipIndex<'_>,
+        previous: Option<Self>,
+    ) -> Self {
+        let mut foreign = Vec::new();
+        for (position, probe) in client_probe.probes.iter().enumerate() {
+            if let Some(found) = vips.foreign_vip(&client_probe.instance, probe) {
+                foreign.push(SkippedLine { position, vip: found.vip });
+            }
+        }
+
         Self {
+            foreign,
             lines: client_probe.probes.iter().map(|probe| probe.hosts().to_vec()).collect(),
             balanced: client_probe.balanced_destination(engine.model(), engine.balanced_traffic()).cloned(),
             in_service: previous.map(|previous| previous.in_service).unwrap_or_default(),
         }
     }
 
+    /// Returns the number of lines that can run.
     pub(super) fn line_count(&self) -> usize {
-        self.lines.len()
+        self.lines.len() - self.foreign.len()
+    }
+
+    pub(super) fn foreign_lines(&self) -> &[SkippedLine] {
+        &self.foreign
     }
 
     /// Records that the destinations of all lines but the `skipped` ones are in service.
@@ -77,8 +97,17 @@ impl Destinations {
         if let Some(endpoint) = &self.balanced {
             return Err(PauseReason::VirtualServer(endpoint.clone()));
         }
+        if self.line_count() == 0
+            && let Some(line) = self.foreign.first()
+        {
+            return Err(PauseReason::ForeignVip(line.vip));
+        }
+
         let mut routes = Vec::new();
         for (line, hosts) in self.lines.iter().enumerate() {
+            if self.foreign.iter().any(|foreign| foreign.position == line) {
+                continue;
+            }
             for host in hosts {
                 for &address in host.addresses() {
                     let interface = check_route(address, host, settings, engine.view().interfaces())?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd_model::config::ClientProbe;
+use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Engine;
 use vrrpd_proto::track::{ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey};
@@ -45,6 +45,7 @@ impl Entry {
         client_probe: &ClientProbe,
         position: usize,
         engine: &Engine,
+        vips: &VipIndex<'_>,
         previous: Option<Self>,
     ) -> Self {
         let (key, timing) = (key_of(client_probe), client_probe.timing);
@@ -57,7 +58,7 @@ impl Entry {
             }
             None => (ClientProbeMonitor::new(now, timing), None, Phase::Periodic),
         };
-        let destinations = Destinations::new(client_probe, engine, destinations);
+        let destinations = Destinations::new(client_probe, engine, vips, destinations);
         Self { key, period: timing.period(), position, destinations, skipped: Vec::new(), phase, monitor }
     }
 
@@ -101,7 +102,8 @@ impl Entry {
         match self.prepare_run(now, engine, phase) {
             Ok(master) => {
                 self.monitor.observe(now, master);
-                Some(ClientRunRequest::new(self.key, self.skipped.iter().map(|line| line.position)))
+                let skipped = self.skipped.iter().chain(self.destinations.foreign_lines());
+                Some(ClientRunRequest::new(self.key, skipped.map(|line| line.position)))
             }
             Err(reason) => {
                 self.pause(now, reason);

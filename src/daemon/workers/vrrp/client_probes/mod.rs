@@ -10,6 +10,7 @@ mod schedule;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
+use vrrpd_model::config::VipIndex;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ClientProbeStatus, ClientRun, ProbeKey};
@@ -46,6 +47,11 @@ impl ClientProbes {
         self.instances.clear();
         self.schedule = Schedule::default();
         let model = engine.model();
+        if model.client_probes.is_empty() {
+            return;
+        }
+
+        let vips = VipIndex::new(model);
         let configured: FxHashMap<_, _> =
             model.client_probes.iter().map(|one| (&one.instance, one)).collect();
         let count = u32::try_from(configured.len()).unwrap_or(u32::MAX);
@@ -53,7 +59,7 @@ impl ClientProbes {
         let mut scheduled = 0;
         for (position, (id, instance)) in engine.ids().zip(engine.instances()).enumerate() {
             let Some(client_probe) = configured.get(&model.instances[position].name) else { continue };
-            let mut entry = Entry::new(now, client_probe, position, engine, previous.remove(&id));
+            let mut entry = Entry::new(now, client_probe, position, engine, &vips, previous.remove(&id));
             if instance.is_master() {
                 entry.record_own_vips(now);
             }

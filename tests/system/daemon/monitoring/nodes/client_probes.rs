@@ -113,6 +113,30 @@ fn the_probe_pauses_while_its_result_would_not_be_that_of_a_client() {
 }
 
 #[test]
+fn the_vip_of_another_instance_verifies_nothing() {
+    let site = Site::new(2);
+    let _server = Server::start(&site, 1);
+    let configuration = |number: usize, more: &str| {
+        let copy = format!(
+            "vrrp_instance copy {{\ninterface eth0\nvirtual_router_id 52\npriority {}\n\
+             virtual_ipaddress {{\n10.0.0.101/24\n}}\n{more}\n}}\n",
+            200 - number
+        );
+        site.configuration(number, "", PROBE) + &copy
+    };
+    let [_master, backup] = [1, 2].map(|number| site.start(number, &configuration(number, PROBE)));
+    wait_for_status(&site, &backup, "web is served by lb1 (verified by lb2)");
+    wait_for_status(&site, &backup, "10.0.0.100 is the VIP of another instance");
+    assert!(!run_command(&backup, &["status"]).1.contains("copy is served"));
+
+    // The second line would fail if it ran.
+    let lines = "client_probe tcp 10.0.0.101:80\nclient_probe tcp 10.0.0.100:81";
+    backup.write_configuration(&configuration(2, lines));
+    assert_eq!(run_command(&backup, &["reload"]).0, Some(0));
+    wait_for_status(&site, &backup, "copy is served by lb1 (verified by lb2)");
+}
+
+#[test]
 fn a_hostile_reply_is_bounded_and_escaped_and_the_query_stays_private() {
     let site = Site::new(2);
     let server = Server::start(&site, 1);
