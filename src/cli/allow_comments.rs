@@ -30,18 +30,18 @@ impl Comment {
 }
 
 /// The `allow` comments, by file and line number. Each file is searched when first needed.
-pub(super) struct AllowComments<'a> {
+pub(crate) struct AllowComments<'a> {
     source: &'a FileSource,
     by_file: HashMap<Arc<Path>, HashMap<u32, Comment>>,
 }
 
 impl<'a> AllowComments<'a> {
-    pub(super) fn new(source: &'a FileSource) -> Self {
+    pub(crate) fn new(source: &'a FileSource) -> Self {
         Self { source, by_file: HashMap::new() }
     }
 
     /// Whether a comment on the problem's line, or on the line before, lists its code.
-    pub(super) fn allow(&mut self, problem: &Problem) -> bool {
+    pub(crate) fn allow(&mut self, problem: &Problem) -> bool {
         // A problem without a line may concern a file that the configuration reader has rejected.
         if problem.line == 0 {
             return false;

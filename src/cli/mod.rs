@@ -37,7 +37,8 @@ mod subcommand;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use allow_comments::allowed_lints;
+pub(crate) use allow_comments::{AllowComments, allowed_lints};
+pub(crate) use check::invalid_patterns;
 pub use check::{check_cluster, check_config, config_test};
 pub use command::run_command;
 pub use completion::Completion;

@@ -55,7 +55,7 @@ fn remove_scripts_of_other_nodes(findings: &mut Vec<Finding>, outline: &Outline)
 
 /// Returns a lint warning for each `regex` of an `HTTP_GET` that does not compile. This lint is separate from the others
 /// because the configuration crate does not link PCRE2.
-pub(super) fn invalid_patterns(model: &Model) -> Vec<Finding> {
+pub(crate) fn invalid_patterns(model: &Model) -> Vec<Finding> {
     let mut findings = Vec::new();
     for server in &model.virtual_servers {
         for real in &server.real_servers {

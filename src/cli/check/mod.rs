@@ -14,6 +14,7 @@ use vrrpd_config::FileSource;
 
 use self::checker::ConfigChecker;
 pub use self::config_test::config_test;
+pub(crate) use self::lints::invalid_patterns;
 use self::report::Report;
 pub(super) use self::template::collapse_templates;
 use super::input_files::validate_root;

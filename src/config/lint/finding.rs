@@ -3,7 +3,7 @@
 use vrrpd_model::config::Model;
 
 /// A lint result, with the block and keyword that it refers to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Finding {
     /// The lint's [`code`](super::Lint::code).
     pub code: &'static str,

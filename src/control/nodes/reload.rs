@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::cluster::{Comparison, Effect, NodeSettings};
-use vrrpd_proto::plan::{ClusterFacts, Peers, PreemptingBackup};
+use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, NodeSettings};
+use vrrpd_proto::plan::{ClusterFacts, NewLint, Peers, PreemptingBackup};
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
@@ -54,7 +54,8 @@ impl ReloadQuery {
         if peers.len() < reports[local].instances.len() {
             add_missing_peers(&Topology::new(&cluster), &pending_checks, &mut peers);
         }
-        ClusterFacts { peers, compatible: compatible(edited.comparison(), local), ..facts }
+        let lints = new_weight_lints(&cluster, edited.comparison());
+        ClusterFacts { peers, lints, compatible: compatible(edited.comparison(), local), ..facts }
     }
 
     fn views_after_reload(&self, views: &[NodeView]) -> Vec<NodeView> {
@@ -82,6 +83,27 @@ fn disagreements(topology: &Topology<'_>) -> Vec<String> {
     let mut findings = topology.drift().to_vec();
     findings.extend(topology.cluster().unknown_node_findings());
     findings.into_iter().map(|finding| finding.text).collect()
+}
+
+/// Returns the weights that the edit makes too small. Unlike a difference, that does not end when all nodes have the edit.
+fn new_weight_lints(running: &Cluster<'_>, edited: &Comparison<'_>) -> Vec<NewLint> {
+    if small_weights(edited).next().is_none() {
+        return Vec::new();
+    }
+
+    let running = Topology::new(running);
+    let known: HashSet<_> =
+        small_weights(running.comparison()).map(|found| (found.node, &found.name)).collect();
+    let mut lints = Vec::new();
+    for found in small_weights(edited).filter(|found| !known.contains(&(found.node, &found.name))) {
+        let text = format!("{} {}: {}", found.block.keyword(), found.name, found.text);
+        lints.push(NewLint::new(found.code, &found.name, &text));
+    }
+    lints
+}
+
+fn small_weights<'c>(comparison: &'c Comparison<'_>) -> impl Iterator<Item = &'c Inconsistency> {
+    comparison.inconsistencies().iter().filter(|found| found.code == "weight-too-small" && !found.is_allowed)
 }
 
 /// Adds the peers of the local instances that have no entry in `peers` yet.

@@ -4,9 +4,14 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
+use vrrpd_config::lint::{self, failover};
 use vrrpd_config::{ConfigDiagnostic, Consequence, Reading, ScriptKind, digest};
+use vrrpd_model::text::visible;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
+use vrrpd_proto::plan::NewLint;
+
+use crate::cli::AllowComments;
 
 /// Number of errors that one summary quotes. The others are only counted.
 const MAX_QUOTED: usize = 3;
@@ -17,6 +22,9 @@ const MAX_FILES: usize = 20;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ConfigErrors {
     entries: Vec<Entry>,
+    /// The reader's warnings of the group `failover`, each with its [`source_digest`].
+    #[serde(default)]
+    lints: Vec<(u64, NewLint)>,
     /// Hash of the text of all configuration files.
     text_digest: u64,
 }
@@ -72,15 +80,13 @@ struct Entry {
 
 impl Entry {
     fn of(problem: &vrrpd_config::Problem, public_text: String, now: Instant) -> Self {
-        let code = problem.code;
-        let words = || problem.excerpt.iter().flat_map(|excerpt| excerpt.line.split_whitespace());
         Self {
             file: problem.file.display().to_string(),
             line: problem.line,
             text: problem.text.clone(),
             public_text,
-            source_digest: digest(words().chain([code])),
-            is_check: code == "script" && words().any(declares_check),
+            source_digest: source_digest(problem),
+            is_check: problem.code == "script" && source_words(problem).any(declares_check),
             is_tolerable: false,
             since: now,
         }
@@ -107,6 +113,15 @@ impl Entry {
     }
 }
 
+/// Hashes the code and the source line of a problem.
+fn source_digest(problem: &vrrpd_config::Problem) -> u64 {
+    digest(source_words(problem).chain([problem.code]))
+}
+
+fn source_words(problem: &vrrpd_config::Problem) -> impl Iterator<Item = &str> {
+    problem.excerpt.iter().flat_map(|excerpt| excerpt.line.split_whitespace())
+}
+
 /// Whether `word` introduces a health check. A problem with the program of a `vrrp_script` points at the block.
 fn declares_check(word: &str) -> bool {
     word == "vrrp_script" || ScriptKind::of(word) == Some(ScriptKind::Check)
@@ -120,7 +135,32 @@ impl ConfigErrors {
             let entry = Entry::of(error.problem(), error.public_message(), now);
             entries.push(Entry { is_tolerable: !error.fails_check(), ..entry });
         }
-        Self { entries, text_digest: reading.text_digest() }
+        Self { entries, lints: Vec::new(), text_digest: reading.text_digest() }
+    }
+
+    /// Records those of `problems` that belong to the group `failover`, unless a comment allows them.
+    pub(crate) fn add_lints(&mut self, problems: &[vrrpd_config::Problem], comments: &mut AllowComments<'_>) {
+        for problem in problems {
+            if failover::contains(problem.code)
+                && !comments.allow(problem)
+                && let Some(lint) = lint::find(problem.code)
+            {
+                // The problem's own text may quote a command line.
+                let file = problem.file.display().to_string();
+                let text = format!("{}:{}: {}", visible(&file), problem.line, lint.title);
+                self.lints.push((source_digest(problem), NewLint::new(problem.code, &file, &text)));
+            }
+        }
+    }
+
+    /// Returns the warnings of [`Self::add_lints`] that `running` does not have.
+    pub(crate) fn lints_added_to(&self, running: &Self) -> Vec<NewLint> {
+        let known: HashSet<u64> = running.lints.iter().map(|(digest, _)| *digest).collect();
+        self.lints
+            .iter()
+            .filter(|(digest, _)| !known.contains(digest))
+            .map(|(_, lint)| lint.clone())
+            .collect()
     }
 
     /// Describes the errors in one line without secrets. Returns `None` if there are none.

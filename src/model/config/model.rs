@@ -74,8 +74,8 @@ pub struct Model {
     pub virtual_server_groups: Vec<VirtualServerGroup>,
     /// `virtual_server` blocks, in file order.
     pub virtual_servers: Vec<VirtualServer>,
-    /// The names of the top-level blocks that have a `# vrrpd: allow` comment, by lint code. Only a daemon with `nodes`
-    /// fills this in.
+    /// The names of the top-level blocks that have a `# vrrpd: allow` comment, by lint code. Only the daemon and
+    /// `vrrpd check --cluster` fill this in.
     pub allowed_lints: AllowedLints,
 }
 

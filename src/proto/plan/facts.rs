@@ -24,6 +24,8 @@ pub struct Facts {
     pub active_takeovers: HashSet<String>,
     pub probes: ProbeResults,
     pub cluster: ClusterFacts,
+    /// The lints that the new configuration has on its own.
+    pub lints: Vec<NewLint>,
     /// Whether the reload is to be applied despite failing probes and edits that cannot be tried.
     pub is_forced: bool,
 }
@@ -35,6 +37,8 @@ pub struct ClusterFacts {
     pub peers: BTreeMap<String, Peers>,
     /// How the new configuration differs from those of the other nodes, and which of them have not answered.
     pub disagreements: Vec<String>,
+    /// The lints that result from the priorities of the other nodes. Empty unless every node has answered.
+    pub lints: Vec<NewLint>,
     /// The instances whose adverts every peer would accept, by their new names. Empty unless every node has answered.
     pub compatible: HashSet<String>,
     /// The instances that the edit separates from a running node, by their new names.
@@ -57,6 +61,21 @@ pub struct Partner {
     pub node: String,
     /// The source address of that node's adverts.
     pub source: Option<IpAddr>,
+}
+
+/// A warning of the group `failover` that the running configuration does not have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewLint {
+    /// The block or file that it concerns.
+    pub(super) name: String,
+    pub(super) message: String,
+}
+
+impl NewLint {
+    /// Creates the warning with a lint's `code`. `text` must contain no secret.
+    pub fn new(code: &str, name: &str, text: &str) -> Self {
+        Self { name: name.to_owned(), message: format!("{text} [{code}]") }
+    }
 }
 
 /// The other nodes of one virtual router.

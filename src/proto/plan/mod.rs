@@ -20,6 +20,6 @@ mod servers;
 mod text;
 mod tracks;
 
-pub use facts::{ClusterFacts, Facts, Partner, Peers, PreemptingBackup, ProbeResults, Rival};
+pub use facts::{ClusterFacts, Facts, NewLint, Partner, Peers, PreemptingBackup, ProbeResults, Rival};
 pub use planner::{changed_probes, plan};
 pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, PlanRejection, RejectionCode};

@@ -45,6 +45,9 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
             plan.add_impact(ImpactKind::ProbeFails, name, format!("check {name} fails: {reason}"));
         }
     }
+    for lint in facts.lints.iter().chain(&facts.cluster.lints) {
+        plan.add_impact(ImpactKind::Lint, &lint.name, lint.message.clone());
+    }
     servers::add(edit.models(), &mut plan);
     interruptions::add(&edit, facts, &mut plan);
     election::add(&edit, facts, &mut plan);

@@ -54,6 +54,8 @@ pub enum ImpactKind {
     SplitBrain,
     /// A VIP, route or server that carries traffic is removed, perhaps only briefly.
     Interruption,
+    /// The edit adds a warning for which `vrrpd check --deny failover` fails.
+    Lint,
     /// A VIP moves or may move to or from this node.
     VipMove,
     ServiceStop,

@@ -2,6 +2,7 @@
 
 mod clients;
 mod known_interfaces;
+mod lints;
 mod marker;
 mod preview;
 mod reader;

@@ -9,9 +9,10 @@ use tokio::time::timeout;
 use vrrpd_control::nodes::ReloadQuery;
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{Model, VrrpTakeover};
-use vrrpd_proto::plan::{self, ClusterFacts, Facts, Plan, ProbeResults};
+use vrrpd_proto::plan::{self, ClusterFacts, Facts, NewLint, Plan, ProbeResults};
 use vrrpd_proto::takeover::services::Condition;
 
+use super::lints;
 use super::skipped_files;
 use crate::daemon::ipc::state_records::{Records, name_hash};
 use crate::daemon::ipc::vrrp::StoredConfig;
@@ -66,6 +67,7 @@ pub(super) fn validate_for_upgrade(
 pub(crate) struct Review {
     old: Model,
     new: Model,
+    lints: Vec<NewLint>,
     observations: MaybeDone<LocalBoxFuture<'static, (ProbeResults, ClusterFacts)>>,
 }
 
@@ -78,12 +80,13 @@ impl Review {
             && next.model.without_instances().takeovers.is_empty();
         let [old, new] =
             if has_none { Default::default() } else { current.unpack_with(&next.model, &next.servers) };
-        Self { old, new, observations: MaybeDone::Done(Default::default()) }
+        Self { old, new, lints: Vec::new(), observations: MaybeDone::Done(Default::default()) }
     }
 
     /// Creates a review that tries the changed probes and polls the other nodes.
     pub(super) fn observing(running: &mut Running<'_>, next: &LoadedConfig) -> Self {
         let [old, new] = running.config.unpack_with(&next.model, &next.servers);
+        let lints = lints::added(running.config, next, &old, &new);
         let checks = plan::changed_probes(&old, &new);
         let answer = (!old.global.nodes.is_empty() && old != new).then(|| {
             let servers = ServerSettings::of_each(next.servers.iter().map(|one| one.server.unpack()), &new);
@@ -103,7 +106,12 @@ impl Review {
         };
         let confinement = running.config.confinement.reloaded(next.account, &new.global);
         let probes = try_probes(checks, ProcessSettings::new(&old.global.process, confinement));
-        Self { old, new, observations: maybe_done(async { tokio::join!(probes, cluster) }.boxed_local()) }
+        Self {
+            old,
+            new,
+            lints,
+            observations: maybe_done(async { tokio::join!(probes, cluster) }.boxed_local()),
+        }
     }
 
     /// Waits until [`Self::into_plan`] can be called. Cancel-safe.
@@ -113,13 +121,13 @@ impl Review {
 
     /// Makes the plan for the node's current state.
     pub(super) fn into_plan(self, running: &Running<'_>, policy: ReloadPolicy) -> Plan {
-        let Self { old, new, observations } = self;
+        let Self { old, new, lints, observations } = self;
         let records =
             if old.instances.is_empty() { Records::default() } else { running.recovery.states().records() };
         let (probes, cluster) = std::pin::pin!(observations).take_output().unwrap_or_default();
         let node_maintenance = running.admin.node_maintenance();
         let is_forced = policy == ReloadPolicy::Force;
-        let mut facts = Facts { node_maintenance, probes, cluster, is_forced, ..Facts::default() };
+        let mut facts = Facts { node_maintenance, probes, cluster, lints, is_forced, ..Facts::default() };
         let maintenance: HashSet<_> = running.admin.maintenance_keys().collect();
         for instance in &old.instances {
             let key = instance.key();

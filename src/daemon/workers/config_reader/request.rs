@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use caps::Capability::{CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH, CAP_KILL, CAP_SYS_ADMIN};
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{Fingerprint, ModelUpdate, Problem, Reading, read_update};
+use vrrpd_config::{FileSource, Fingerprint, ModelUpdate, Problem, Reading, read_update};
 use vrrpd_host::Access;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Model};
@@ -22,7 +22,7 @@ use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
 use super::result::{Message, ReadResult, Refusal, UnusableConfig};
-use crate::cli::{MessageFormat, Options, allowed_lints, render_problems};
+use crate::cli::{AllowComments, MessageFormat, Options, allowed_lints, render_problems};
 use crate::daemon::ipc::config_errors::{ConfigErrors, ErrorBaseline};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::privileges::Privileges;
@@ -180,7 +180,8 @@ impl ReadRequest {
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
         let mut messages = reading.diagnostics().map(Message::of).collect();
         let sources = reading.sources().clone();
-        let errors = ConfigErrors::of(&reading, kernel::now());
+        let mut errors = ConfigErrors::of(&reading, kernel::now());
+        errors.add_lints(&reading.problems, &mut AllowComments::new(&FileSource::default()));
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
@@ -192,7 +193,7 @@ impl ReadRequest {
             Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
         let mut model = self.command_line.apply_overrides(model);
-        if refusal.is_none() && !model.global.nodes.is_empty() {
+        if refusal.is_none() {
             model.allowed_lints = allowed_lints(&self.command_line.request(), &sources);
         }
         messages.extend(resolve_control_group(&mut model.global).map(Message::warning));

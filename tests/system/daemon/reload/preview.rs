@@ -71,6 +71,56 @@ fn a_preview_changes_nothing_and_has_the_plan_of_the_reload() {
 }
 
 #[test]
+fn a_new_lint_of_the_group_failover_is_a_warning_unless_a_comment_allows_it() {
+    let blocks = "vrrp_script check {;script /usr/bin/true;weight -60;};\
+                  vrrp_script spare {;script \"/usr/bin/test -e /\";}";
+    let valid = configuration("script_user root", blocks, "track_script {;check;}");
+    let lab = Lab::new(1);
+    let node = start_master(&lab, &valid);
+
+    for (old, new, code) in [
+        ("track_script {", "nopreempt\ntrack_script {", "nopreempt-with-weight"),
+        ("-e /\"", "-e /hunter2 | grep x\"", "broken-command"),
+    ] {
+        let code_in_plan = format!("[{code}]");
+        node.write_configuration(&valid.replace(old, &format!("{new} # vrrpd: allow {code}")));
+        assert!(!expect(&node, "reload --dry-run --deny warnings", 0, "").contains(&code_in_plan));
+
+        node.write_configuration(&valid.replace(old, new));
+        expect(&node, "reload --dry-run --json", 0, "\"kind\":\"lint\"");
+        expect(&node, "reload --deny warnings", 1, &code_in_plan);
+        expect(&node, "reload", 0, &code_in_plan);
+
+        node.write_configuration(&valid.replace(old, new).replace("id 51", "id 51\ngarp_master_repeat 2"));
+        assert!(!expect(&node, "reload --deny warnings", 0, "").contains(&code_in_plan));
+        node.write_configuration(&valid);
+        expect(&node, "reload", 0, "");
+    }
+}
+
+#[test]
+fn a_weight_that_an_edit_makes_too_small_is_a_warning() {
+    let lab = Lab::new(2);
+    let text = |node: usize, weight: i32| {
+        configuration(
+            &format!("script_user root;metrics 10.0.0.{node}:9165;nodes 10.0.0.1:9165 10.0.0.2:9165"),
+            &format!("vrrp_script check {{;script /usr/bin/true;weight {weight};}}"),
+            &format!("priority {};track_script {{;check;}}", 200 - 50 * node),
+        )
+    };
+    let master = start_master(&lab, &text(1, -60));
+    let backup = lab.host(2).start(Program::Subject, &text(2, -60));
+    backup.wait_for_log("Entering BACKUP STATE");
+
+    master.write_configuration(&text(1, -70));
+    assert!(!expect(&master, "reload --dry-run", 0, "").contains("[weight-too-small]"));
+    master.write_configuration(&text(1, -20));
+    expect(&master, "reload", 0, "[weight-too-small]");
+    master.write_configuration(&text(1, -21));
+    assert!(!expect(&master, "reload --dry-run", 0, "").contains("[weight-too-small]"));
+}
+
+#[test]
 fn a_preview_of_a_broken_file_has_the_errors_of_the_reload() {
     let (lab, valid) = (Lab::new(1), configuration("", "", ""));
     let node = start_master(&lab, &valid);
