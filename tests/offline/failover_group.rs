@@ -151,7 +151,7 @@ fn check(edit: Edit) -> Output {
 }
 
 #[test]
-fn at_least_25_of_30_harmful_edits_fail() {
+fn at_least_28_of_30_harmful_edits_fail() {
     let mut passing = Vec::new();
     for edit in HARMFUL {
         let output = check(edit);
@@ -161,7 +161,7 @@ fn at_least_25_of_30_harmful_edits_fail() {
         }
     }
     println!("These harmful edits pass: {passing:#?}");
-    assert!(passing.len() <= 5);
+    assert!(passing.len() <= 2);
 }
 
 #[test]
@@ -272,4 +272,35 @@ fn services_may_preempt_and_the_retired_code_is_still_accepted() {
         let output = run(services, &format!("check --cluster {option}"));
         assert!(output.status.success() && output.stderr.is_empty(), "{option}: {output:?}");
     }
+}
+
+#[test]
+fn the_comment_that_a_message_names_for_a_script_that_stops_the_daemon_works_on_the_reported_line() {
+    for edit in [Both("weight -60", "weight 2"), Both("advert_int 1", "nopreempt")] {
+        let messages = String::from_utf8(check(edit).stderr).unwrap();
+        let message = messages.lines().next().unwrap();
+        assert!(message.contains("If the script stops the daemon"), "{message}");
+
+        let number: usize = message.split(':').nth(1).unwrap().parse().unwrap();
+        let comment = message.split('`').find(|part| part.starts_with('#')).unwrap();
+        let (Both(old, new) | Backup(old, new)) = edit;
+        let mut lines: Vec<String> = PAIR.replace(old, new).lines().map(str::to_owned).collect();
+        lines[number - 1] += &format!(" {comment}");
+        let output = check(Both(PAIR, lines.join("\n").leak()));
+        assert!(output.status.success(), "{output:?}");
+    }
+}
+
+#[test]
+fn a_code_that_was_split_off_is_allowed_by_the_code_that_it_had_before() {
+    let slow = Both("interval 2", "interval 2000");
+    assert_eq!(check(slow).status.code(), Some(5));
+    assert!(run(slow, "check --deny failover --allow check-outlives-failover").status.success());
+
+    assert_eq!(check(Backup("advert_int 1", "track_interface {\neth1\n}")).status.code(), Some(5));
+    assert!(
+        check(Backup("advert_int 1", "track_interface { # vrrpd: allow checks-differ\neth1\n}"))
+            .status
+            .success()
+    );
 }

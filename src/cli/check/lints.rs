@@ -16,7 +16,6 @@ use vrrpd_sys::checker::pattern_error;
 /// The directory below which the permissions of configuration files are linted. A file elsewhere may be a copy with
 /// other permissions than the installed one.
 const SYSTEM_CONFIG_DIR: &str = "/etc";
-const UNTRACKED: &str = "untracked-check";
 
 /// Returns the lint warnings for the configuration that `request` has read from `source`.
 pub(super) fn run(request: &Request<'_>, source: &FileSource, reading: &Reading) -> Vec<Problem> {
@@ -34,8 +33,8 @@ pub(super) fn run(request: &Request<'_>, source: &FileSource, reading: &Reading)
     findings.extend(invalid_patterns(model));
     if reading.problems.iter().any(|problem| problem.code == "undefined") {
         // The line that was meant to track the script has its own error.
-        findings.retain(|finding| finding.code != UNTRACKED);
-    } else if findings.iter().any(|finding| finding.code == UNTRACKED) {
+        findings.retain(|finding| !is_untracked(finding));
+    } else if findings.iter().any(is_untracked) {
         remove_scripts_of_other_nodes(&mut findings, &outline);
     }
     // An error explains better why nothing is left to run.
@@ -46,11 +45,17 @@ pub(super) fn run(request: &Request<'_>, source: &FileSource, reading: &Reading)
     warnings
 }
 
+fn is_untracked(finding: &Finding) -> bool {
+    matches!(finding.code, lint::UNTRACKED_CHECK | lint::UNUSED_CHECK)
+}
+
 /// Removes the warnings about untracked scripts that another node's `@ID` line refers to.
 fn remove_scripts_of_other_nodes(findings: &mut Vec<Finding>, outline: &Outline) {
-    let lines = outline.conditional_lines().filter(|line| !line.contains("vrrp_script"));
+    let lines = outline
+        .conditional_lines()
+        .filter(|line| !line.contains("vrrp_script") && !line.contains("vrrp_track_process"));
     let words: HashSet<&str> = lines.flat_map(str::split_whitespace).collect();
-    findings.retain(|finding| finding.code != UNTRACKED || !words.contains(finding.name.as_str()));
+    findings.retain(|finding| !is_untracked(finding) || !words.contains(finding.name.as_str()));
 }
 
 /// Returns a lint warning for each `regex` of an `HTTP_GET` that does not compile. This lint is separate from the others

@@ -43,6 +43,25 @@ pub static ALL: &[Lint] = &[
         remedy: "Give the instances that belong together the same `virtual_router_id` and the same VIPs.",
     },
     Lint {
+        code: "check-cannot-fail",
+        title: "a health check succeeds even if the service has failed",
+        why: "Only the exit status of a check counts. A shell returns that of its last command, so `|| true`, `; \
+              exit 0` or `| wc -l` hides the failure, and the VIP stays on the node. `ps aux | grep NAME` always \
+              finds itself.",
+        example: "vrrp_script chk { script \"/bin/sh -c 'pidof haproxy || true'\" }",
+        remedy: "End the command with the test, such as `pidof haproxy`.",
+    },
+    Lint {
+        code: "check-of-other-host",
+        title: "a health check tests another host than its own",
+        why: "A check that names one node's address has the same result on all nodes. When that node fails, the \
+              backup's check fails too, and no node holds the VIP. Likewise, a real server whose `connect_ip` is \
+              another real server keeps its connections when it fails.",
+        example: "a.conf: unicast_src_ip 10.0.0.1 ... probe tcp 10.0.0.1:80\nb.conf: unicast_src_ip 10.0.0.2 ... probe tcp 10.0.0.1:80",
+        remedy: "Probe `localhost` or each node's own address. Allow this lint if the VIP is useless without the \
+              other host.",
+    },
+    Lint {
         code: "check-outlives-failover",
         title: "a track script detects failures much more slowly than VRRP",
         why: "A failed node is replaced after a little more than three advert intervals. A failed service is \
@@ -51,12 +70,45 @@ pub static ALL: &[Lint] = &[
         remedy: "Lower `interval` or `fall`.",
     },
     Lint {
+        code: "check-reversed",
+        title: "the check of a service is tracked with `reverse`",
+        why: "`reverse` inverts the result, so the VIP moves to a node whose service has failed, or to none.",
+        example: "vrrp_script chk { script \"/usr/bin/pidof haproxy\" weight -60 reverse }",
+        remedy: "Remove `reverse`. A negative weight already applies while the check fails.",
+    },
+    Lint {
+        code: "check-stops-service",
+        title: "a health check or notify script stops the checked service",
+        why: "Without `-0`, `killall` and `pkill` terminate the service in the first run. If `notify_backup` stops \
+              the service, the backup's check fails, and the backup cannot take over.",
+        example: "vrrp_script chk { script \"/usr/bin/killall haproxy\" }",
+        remedy: "Use `killall -0` or `pidof`. Keep a checked service running on all nodes, or let a `vrrp_service` \
+              start and stop it.",
+    },
+    Lint {
+        code: "check-tests-differ",
+        title: "a health check tests something else on one node",
+        why: "The nodes serve the same clients, so a check with another port or path is probably mistyped, and \
+              always fails on one node. A check that is `/bin/true` only on the master never moves the VIP.",
+        example: "a.conf: probe tcp 127.0.0.1:8080\nb.conf: probe tcp 127.0.0.1:8008",
+        remedy: "Use the same test on every node. Allow this lint if the service has another port on one node.",
+    },
+    Lint {
         code: "check-timeout",
         title: "a hung track script is detected late",
         why: "A hung script counts as failed only after `timeout`. If `timeout` is longer than `interval` times \
               `fall`, a hung service is detected later than one that has crashed.",
         example: "vrrp_script chk { interval 2 fall 2 timeout 10 ... }",
         remedy: "Set `timeout` below `interval` times `fall`, or omit it, so that it defaults to `interval`.",
+    },
+    Lint {
+        code: "check-too-slow",
+        title: "a health check needs more than 3 minutes to detect a failure",
+        why: "Clients get no answer until the check has failed. `interval` and `delay_loop` are in seconds, not in \
+              milliseconds. A slow script beside a faster check is exempt, unless its `interval` is a multiple of \
+              500. `check-outlives-failover` also selects this code.",
+        example: "vrrp_script chk { interval 2000 ... }",
+        remedy: "Lower `interval`, `fall` or `delay_loop`.",
     },
     Lint {
         code: "checks-differ",
@@ -191,6 +243,14 @@ pub static ALL: &[Lint] = &[
         remedy: "Define the same sync groups on every node.",
     },
     Lint {
+        code: "interfaces-differ",
+        title: "nodes have a VIP or their adverts on different links",
+        why: "Nodes may have different names for a link. But if one node uses two interfaces where another uses \
+              one, or the same two names the other way round, one of them is probably on the wrong link.",
+        example: "a.conf: interface eth0 virtual_ipaddress { 10.0.0.100/24 }\nb.conf: interface eth0 virtual_ipaddress { 10.0.0.100/24 dev eth1 }",
+        remedy: "Correct `interface` or `dev`. Allow this lint if the nodes are cabled differently.",
+    },
+    Lint {
         code: "interval-differs",
         title: "nodes have different advert intervals",
         why: "VRRPv2 drops adverts with another interval, so both nodes become MASTER. This is reported as a split \
@@ -209,12 +269,38 @@ pub static ALL: &[Lint] = &[
         remedy: "Use the same `vrrp_takeover` block, with the same name, on every node.",
     },
     Lint {
+        code: "loopback-interface",
+        title: "a subnet or the adverts are on the loopback interface",
+        why: "Linux treats every IPv4 address of a prefix on `lo` as its own, so the MASTER cannot reach the \
+              clients in that subnet. Multicast adverts on `lo` reach no other node.",
+        example: "virtual_ipaddress { 10.0.0.100/24 dev lo }",
+        remedy: "Use the LAN's interface. A VIP that a routing daemon announces can be on `lo` with the prefix length \
+              32.",
+    },
+    Lint {
+        code: "master-without-check",
+        title: "the master lacks a health check that a backup has",
+        why: "The node with the highest priority keeps the VIPs when the tracked script, process, file, interface \
+              or BFD session fails. With `nopreempt`, this applies to every node. `checks-differ` also selects \
+              this code.",
+        example: "a.conf: vrrp_instance web { priority 150 ... }\nb.conf: vrrp_instance web { priority 100 track_script { haproxy } ... }",
+        remedy: "Track the same objects on every node.",
+    },
+    Lint {
         code: "metrics-address-copied",
         title: "nodes have the same `metrics` address",
         why: "Only one node has the address, so Prometheus and the other nodes cannot poll the rest. A master does not \
               count such a node as a standby.",
         example: "a.conf: metrics 10.0.0.1:9165\nb.conf: metrics 10.0.0.1:9165",
         remedy: "Give each node its own address in `metrics`. A file for all nodes can select it with `@NAME` conditions.",
+    },
+    Lint {
+        code: "misspelled-process",
+        title: "a health check looks for a misspelled process",
+        why: "The name differs by a letter or two from `haproxy`, `nginx` or `pgbouncer`. No such process runs, so \
+              the check always fails.",
+        example: "vrrp_script chk { script \"/usr/bin/pidof haprxy\" }",
+        remedy: "Correct the name.",
     },
     Lint {
         code: "multicast-differs",
@@ -242,6 +328,15 @@ pub static ALL: &[Lint] = &[
         remedy: "Give one node the highest priority for all members, or remove the sync group.",
     },
     Lint {
+        code: "no-accept-with-service",
+        title: "`no_accept` drops the packets for a service on the VIP",
+        why: "With `no_accept`, the MASTER forwards packets but accepts none for its VIPs. That suits only a \
+              gateway, and this instance has a client probe, a virtual server or the check of a server such as \
+              HAProxy.",
+        example: "vrrp_instance web { no_accept client_probe tcp 10.0.0.100:80 ... }",
+        remedy: "Remove `no_accept`.",
+    },
+    Lint {
         code: "no-script-user",
         title: "scripts may have no user to run as",
         why: "With `enable_script_security`, a script for which no user is configured runs as `keepalived_script`. \
@@ -249,6 +344,14 @@ pub static ALL: &[Lint] = &[
         example: "global_defs { enable_script_security }\nvrrp_script chk { script /usr/local/bin/check }",
         remedy: "Add `script_user USER` above `enable_script_security`. Allow this lint if every node has the user \
               `keepalived_script`.",
+    },
+    Lint {
+        code: "no-usable-real-server",
+        title: "a virtual server can use none of its real servers",
+        why: "A real server with weight 0 receives no new connections. While the total weight is below `quorum` \
+              plus `hysteresis`, the virtual server counts as down even if every real server is healthy.",
+        example: "virtual_server 10.0.0.100 80 { quorum 3 ... }      # with two real servers of weight 1",
+        remedy: "Raise the weights, or lower `quorum`.",
     },
     Lint {
         code: "nodes-differ",
@@ -273,7 +376,8 @@ pub static ALL: &[Lint] = &[
         why: "A weighted check only lowers the priority of the MASTER and relies on a higher-priority node to \
               preempt it. With `nopreempt` no node does, so the VIP stays on the node whose service has failed.",
         example: "vrrp_instance web { nopreempt track_script { chk weight -60 } ... }",
-        remedy: "Remove the weight. A failure then puts the instance into FAULT, which releases the VIP.",
+        remedy: "Remove the weight. A failure then puts the instance into FAULT, which releases the VIP. Allow \
+              this lint if the script fails over by stopping the daemon.",
     },
     Lint {
         code: "nothing-to-run",
@@ -324,7 +428,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "probe-of-own-vip",
-        title: "a probe checks the VIP of its own instance",
+        title: "a probe or script checks the VIP of its own instance",
         why: "Only the master has the VIP, so a backup checks the master's service instead of its own. When that \
               service fails, the check fails on every node, and without a master it never succeeds again.",
         example: "vrrp_script chk { probe tcp 10.0.0.100:80 ... }\nvrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } track_script { chk } ... }",
@@ -424,6 +528,16 @@ pub static ALL: &[Lint] = &[
         remedy: "Use the prefix length of the LAN.",
     },
     Lint {
+        code: "slow-failover",
+        title: "a backup takes over only after minutes",
+        why: "A backup waits for three advert intervals after the MASTER has failed. After a weighted check has \
+              failed, it waits for its `preempt_delay`. The lint reports more than 60 s for the first, and more \
+              than 300 s for the second.",
+        example: "advert_int 100      # meant as milliseconds",
+        remedy: "Lower `advert_int` or `preempt_delay`. A check without a weight fails over regardless of \
+              `preempt_delay`.",
+    },
+    Lint {
         code: "slow-real-server-check",
         title: "a health check's timeout is longer than its interval",
         why: "A real server that does not respond is detected after the timeout, not after `delay_loop`, and \
@@ -474,8 +588,9 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "untracked-check",
-        title: "no instance tracks a `vrrp_script`",
-        why: "The script never runs, so the VIP stays on a node whose service has failed.",
+        title: "a health check is not tracked, and an instance has no other",
+        why: "The `vrrp_script` or `vrrp_track_process` has no effect, so the VIP stays on a node whose service has \
+              failed.",
         example: "vrrp_script chk { ... }\nvrrp_instance web { ... }      # without track_script { chk }",
         remedy: "Add the script to the `track_script` block of an instance or sync group, or remove it.",
     },
@@ -487,6 +602,14 @@ pub static ALL: &[Lint] = &[
         example: "HTTP_GET { url { path / regex \"a(b\" } }",
         remedy: "Correct the pattern at the position that the message gives. Escape literal parentheses, brackets and \
               dots with `\\`.",
+    },
+    Lint {
+        code: "unused-check",
+        title: "a spare `vrrp_script` is not tracked",
+        why: "The script never runs. Every instance has another check, so this one is probably left over. \
+              `untracked-check` also selects this code.",
+        example: "vrrp_script old { ... }\nvrrp_instance web { track_script { haproxy } ... }",
+        remedy: "Remove the script, or add it to a `track_script` block.",
     },
     Lint {
         code: "url-without-slash",
@@ -502,6 +625,14 @@ pub static ALL: &[Lint] = &[
         why: "A node drops adverts of another VRRP version, so both nodes become MASTER.",
         example: "a.conf: vrrp_version 2\nb.conf: vrrp_version 3",
         remedy: "Set the same `version` or `vrrp_version` on every node.",
+    },
+    Lint {
+        code: "vip-in-use",
+        title: "a VIP is also a static address or a gateway",
+        why: "A node has its static addresses in every state, so the VIP is on two nodes. A VIP that is the \
+              gateway of the instance's default route conflicts with that router.",
+        example: "static_ipaddress { 10.0.0.100/24 dev eth0 }\nvrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } ... }",
+        remedy: "Use an address that nothing else has as the VIP.",
     },
     Lint {
         code: "vip-is-source",
@@ -536,6 +667,15 @@ pub static ALL: &[Lint] = &[
               because it needs the other node's priority.",
         example: "a.conf: priority 150 track_script { chk weight -5 }\nb.conf: priority 100",
         remedy: "Use a weight that exceeds the priority difference between the nodes. Or remove the weight, so that a \
-              failure puts the instance into FAULT.",
+              failure puts the instance into FAULT. Allow this lint if the script fails over by stopping the daemon.",
+    },
+    Lint {
+        code: "wrong-protocol",
+        title: "a health check or virtual server has the wrong protocol for its port",
+        why: "Plain HTTP on port 443 and TLS on port 80 fail on almost every server. A UDP virtual server for a \
+              port such as 80 or 25 receives none of the clients' connections.",
+        example: "real_server 10.0.0.11 443 { HTTP_GET { ... } }",
+        remedy: "Use `SSL_GET` or `https://` for TLS, and `protocol TCP` for a TCP service. Allow this lint if the \
+              port is unusual on purpose.",
     },
 ];

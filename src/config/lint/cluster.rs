@@ -1,11 +1,13 @@
 //! Turns the inconsistencies between the configurations of several nodes into lints.
 
+use rustc_hash::FxHashSet;
 use vrrpd_host::Offline;
 use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, Node, NodeSettings, TakeoverSettings};
 use vrrpd_model::config::{Authentication, Model};
 
+use super::health_checks::HealthChecks;
 use super::unbacked_vips::UnbackedVips;
-use super::{Finding, Member, traffic};
+use super::{Finding, Member, interfaces, node_checks, peers, tracking, traffic};
 
 /// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]
@@ -42,10 +44,41 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     cluster.errors.extend(unbacked.into_findings(nodes));
 
     traffic::compare(nodes, &comparison, &mut cluster.findings);
+    compare_instances(nodes, &comparison, &mut cluster.findings);
     super::nodes::compare_listeners(nodes, &mut cluster.findings);
     cluster.errors.retain(|(_, error)| !is_allowed(nodes, error));
     cluster.findings.retain(|(_, finding)| !is_allowed(nodes, finding));
     cluster
+}
+
+/// Applies the rules that need more of each instance than running nodes exchange.
+fn compare_instances(
+    nodes: &[Member<'_>],
+    comparison: &Comparison<'_>,
+    findings: &mut Vec<(usize, Finding)>,
+) {
+    let checks: Vec<HealthChecks<'_>> = nodes.iter().map(|node| HealthChecks::new(node.model)).collect();
+    let routers = peers::by_router(nodes, &checks, comparison);
+    node_checks::compare(nodes, &routers, findings);
+    interfaces::compare(&routers, findings);
+
+    let mut of_tracking = Vec::new();
+    for peers in &routers {
+        tracking::compare(peers, &mut of_tracking);
+    }
+
+    // A weight that is too small even with all other weights has been reported, or allowed under another instance name.
+    let inconsistencies = comparison.inconsistencies().iter();
+    let known: FxHashSet<_> =
+        inconsistencies.map(|found| (found.node, found.code, found.name.as_str())).collect();
+    of_tracking.retain(|(node, found)| !known.contains(&(*node, found.code, found.name.as_str())));
+
+    let unchecked = of_tracking.iter().filter(|(_, found)| found.code == tracking::MASTER_WITHOUT_CHECK);
+    let unchecked: FxHashSet<_> = unchecked.map(|(node, found)| (*node, found.name.as_str())).collect();
+    findings.retain(|(node, found)| {
+        found.code != "checks-differ" || !unchecked.contains(&(*node, found.name.as_str()))
+    });
+    findings.extend(of_tracking);
 }
 
 /// Whether a comment in a block of the same name allows a finding, on any node.

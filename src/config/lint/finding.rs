@@ -18,6 +18,18 @@ pub struct Finding {
     pub text: String,
 }
 
+impl Finding {
+    /// Creates a finding for a keyword of the `vrrp_instance` block `name`.
+    pub(super) fn of_instance(name: &str, code: &'static str, keyword: &'static str, text: String) -> Self {
+        Self { code, block: "vrrp_instance", name: name.to_owned(), keyword, text }
+    }
+
+    /// Creates a finding for a keyword of the `vrrp_script` block `name`.
+    pub(super) fn of_script(name: &str, code: &'static str, keyword: &'static str, text: String) -> Self {
+        Self { code, block: "vrrp_script", name: name.to_owned(), keyword, text }
+    }
+}
+
 /// One node of a cluster, with its configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct Member<'m> {

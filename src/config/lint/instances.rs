@@ -4,17 +4,21 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::cluster::PriorityRange;
-use vrrpd_model::config::{Model, Preemption};
+use vrrpd_model::cluster::{PriorityRange, stop_exception};
+use vrrpd_model::config::{Model, Preemption, Transport};
 use vrrpd_model::text::seconds;
+use vrrpd_model::units::{IfName, is_link_local};
 
 use super::Finding;
+use super::scripts::failover_time;
 
 /// Shortest advert interval that is safe without real-time scheduling.
 const MIN_SAFE_INTERVAL: Duration = Duration::from_millis(50);
+/// A longer time to replace a failed master is an outage.
+const LONGEST_FAILOVER: Duration = Duration::from_secs(60);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
-    let mut owners: FxHashMap<IpAddr, &str> = FxHashMap::default();
+    let mut owners: FxHashMap<(IpAddr, Option<&IfName>), &str> = FxHashMap::default();
     for instance in &model.instances {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "vrrp_instance", name: instance.name.clone(), keyword, text });
@@ -24,7 +28,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         {
             let text = "with `nopreempt` a weighted check never causes a failover; remove the weight, so that a \
                  failure puts the instance into FAULT";
-            add("nopreempt-with-weight", keyword, text.to_owned());
+            let code = "nopreempt-with-weight";
+            add(code, keyword, format!("{text}{}", stop_exception(code, keyword)));
         }
         if instance.strict && instance.blocks_packets() {
             let text = "in strict mode the MASTER drops all packets to its VIPs, including client traffic and \
@@ -40,9 +45,25 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("short-interval", "advert_int", text);
         }
-        for address in instance.all_addresses().map(|address| address.prefix.address()) {
+        if failover_time(instance) > LONGEST_FAILOVER {
+            let text = format!(
+                "a backup takes over only {} after the MASTER has failed; lower `advert_int`, which is in seconds",
+                seconds(failover_time(instance))
+            );
+            add("slow-failover", "advert_int", text);
+        }
+        if matches!(instance.transport, Transport::Multicast { .. })
+            && instance.interface.as_ref().is_some_and(|name| name.as_str() == "lo")
+        {
+            let text = "multicast adverts on `lo` reach no other node, so every node becomes MASTER; name the LAN's interface";
+            add("loopback-interface", "interface", text.to_owned());
+        }
+        for vip in instance.all_addresses() {
+            let address = vip.prefix.address();
+            // Routers often have the same link-local VIP, such as fe80::1, on every link.
+            let link = vip.dev.as_ref().or(instance.interface.as_ref()).filter(|_| is_link_local(address));
             if let Some(other) =
-                owners.insert(address, &instance.name).filter(|other| *other != instance.name)
+                owners.insert((address, link), &instance.name).filter(|other| *other != instance.name)
             {
                 let text =
                     format!("VIP {address} also belongs to instance `{other}`; keep it in only one instance");

@@ -3,13 +3,23 @@
 
 mod bfd;
 mod catalog;
+mod check_results;
+mod check_targets;
 mod client_probes;
 mod cluster;
+mod command_line;
+mod destination;
 mod drains;
 pub mod failover;
 mod finding;
+mod health_checks;
 mod instances;
+mod interfaces;
+mod no_accept;
+mod node_checks;
 mod nodes;
+mod peers;
+mod pools;
 mod probes;
 mod problem_codes;
 mod real_servers;
@@ -19,8 +29,10 @@ mod servers;
 mod subnets;
 #[cfg(test)]
 mod tests;
+mod tracking;
 mod traffic;
 mod unbacked_vips;
+mod untracked;
 mod vips;
 
 pub use catalog::{ALL, Lint};
@@ -28,7 +40,10 @@ pub use cluster::{Cluster, lint_cluster};
 pub use finding::{Finding, Member};
 pub use problem_codes::READING;
 pub use servers::name as name_of_service;
+pub use untracked::{UNTRACKED_CHECK, UNUSED_CHECK};
 use vrrpd_model::config::Model;
+
+use self::health_checks::HealthChecks;
 
 /// The code of [`nothing_to_run`].
 pub const NOTHING_TO_RUN: &str = "nothing-to-run";
@@ -49,7 +64,12 @@ pub fn find(code: &str) -> Option<&'static Lint> {
 /// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`. A code that was split off
 /// another is also selected by that one, with which version 1.2.0 reports its problems.
 pub fn selects(selector: &str, code: &str) -> bool {
-    const SPLIT_OFF: &[(&str, &str)] = &[("client-probe-not-of-vip", "client-probe-of-other-vip")];
+    const SPLIT_OFF: &[(&str, &str)] = &[
+        ("check-outlives-failover", "check-too-slow"),
+        ("checks-differ", "master-without-check"),
+        ("client-probe-not-of-vip", "client-probe-of-other-vip"),
+        (UNTRACKED_CHECK, UNUSED_CHECK),
+    ];
     selector == code || SPLIT_OFF.contains(&(selector, code))
 }
 
@@ -80,14 +100,20 @@ pub fn nothing_to_run(model: &Model) -> Option<Finding> {
 /// Runs all single-node lints on a configuration.
 pub fn lint(model: &Model) -> Vec<Finding> {
     let mut found = Vec::new();
+    let checks = HealthChecks::new(model);
     scripts::lint(model, &mut found);
+    untracked::lint(model, &checks, &mut found);
+    check_targets::lint(model, &checks, &mut found);
+    check_results::lint(model, &checks, &mut found);
     found.extend(script_user::lint(model));
     probes::lint(model, &mut found);
     client_probes::lint(model, &mut found);
     drains::lint(model, &mut found);
     instances::lint(model, &mut found);
     vips::lint(model, &mut found);
+    no_accept::lint(model, &checks, &mut found);
     servers::lint(model, &mut found);
+    pools::lint(model, &mut found);
     bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);
     nodes::lint(model, &mut found);

@@ -46,7 +46,7 @@ fn find_difference(first: &VirtualServer, second: &VirtualServer) -> Option<Diff
         first.real_servers.iter().map(|real| ((real.address, real.port), real)).collect();
     for real in &second.real_servers {
         let Some(counterpart) = on_first.get(&(real.address, real.port)) else { continue };
-        let what = if counterpart.forwarding != real.forwarding {
+        let what = if counterpart.forwarding.or(first.forwarding) != real.forwarding.or(second.forwarding) {
             "different forwarding methods (`lb_kind`)"
         } else if check_targets(counterpart) != check_targets(real) {
             "different health checks"

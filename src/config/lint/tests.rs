@@ -1,6 +1,7 @@
 //! Tests each lint with a configuration that triggers it and one that does not.
 
 mod cluster;
+mod pair;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -360,6 +361,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "weight-too-small",
     ]
     .into_iter()
+    .chain(pair::codes())
     .chain(CLUSTERS.iter().map(|(code, ..)| *code));
     let tested: Vec<&str> = elsewhere.chain(cases.iter().map(|(code, ..)| *code)).collect();
     assert!(ALL.iter().all(|lint| tested.contains(&lint.code)), "{tested:?}");
@@ -466,7 +468,7 @@ fn the_master_and_its_backups_are_listed() {
     assert_eq!(cluster.roles, ["web (VRID 51): b is MASTER with priority 150, then a (100) after 3.61 s"]);
     let (node, found) = &cluster.findings[0];
     let text = "failed checks cannot cause a failover: the priority of b never falls below 145, and a has at most 100; use a \
- larger weight";
+ larger weight. If the script stops the daemon to fail over, add the comment `# vrrpd: allow weight-too-small`";
     assert_eq!((*node, found.code, found.text.as_str()), (1, "weight-too-small", text));
 }
 

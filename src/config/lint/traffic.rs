@@ -8,6 +8,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::cluster::Comparison;
 use vrrpd_model::config::{Prefix, Route, RouteTable, Rule, RuleAction, VrrpInstance};
 
+use super::peers::instances_by_name;
 use super::{Finding, Member, real_servers};
 
 /// An instance with the name of its node.
@@ -39,10 +40,6 @@ pub(super) fn compare(nodes: &[Member<'_>], comparison: &Comparison<'_>, found: 
     for (index, node) in nodes.iter().enumerate().skip(1) {
         found.extend(real_servers::compare(first, node).into_iter().map(|finding| (index, finding)));
     }
-}
-
-fn instances_by_name<'m>(node: &Member<'m>) -> FxHashMap<&'m str, &'m VrrpInstance> {
-    node.model.instances.iter().map(|instance| (instance.name.as_str(), &**instance)).collect()
 }
 
 fn of_instance(side: Side<'_>, code: &'static str, keyword: &'static str, text: String) -> Finding {

@@ -16,7 +16,11 @@ const MIN_IPV6_LENGTH: u8 = 32;
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let sources: FxHashSet<IpAddr> =
         model.instances.iter().filter_map(|instance| own_address(instance)).collect();
+    // With direct routing, a node that is also a real server has the VIP on `lo`.
+    let visible_statics = model.statics.addresses.iter().filter(|own| !is_on_loopback(own));
+    let statics: FxHashSet<IpAddr> = visible_statics.map(|own| own.prefix.address()).collect();
     for instance in &model.instances {
+        let gateways = gateways(instance);
         let blocks =
             [("virtual_ipaddress", &instance.addresses), ("virtual_ipaddress_excluded", &instance.excluded)];
         for (keyword, vips) in blocks {
@@ -37,7 +41,24 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                     add("network-address", text);
                 }
 
+                if let Some(text) = subnet_on_loopback(vip) {
+                    add("loopback-interface", text);
+                }
+
                 let address = vip.prefix.address();
+                if statics.contains(&address) && !instance.priority.is_owner() && !is_link_local(address) {
+                    let text = format!(
+                        "VIP {address} is also in `static_ipaddress`, so this node has it as a backup too; remove it there"
+                    );
+                    add("vip-in-use", text);
+                }
+                if gateways.contains(&address) {
+                    let text = format!(
+                        "VIP {address} is also the gateway of a virtual route, so the MASTER has the address of its own \
+                         router; correct one of the two"
+                    );
+                    add("vip-in-use", text);
+                }
                 if sources.contains(&address) && !instance.priority.is_owner() {
                     let text = format!(
                         "VIP {address} is also this node's source address for adverts, so two nodes have it after a \
@@ -53,6 +74,32 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 /// Returns the source address of an instance, unless `track_src_ip` shows that the node does not always have it.
 fn own_address(instance: &VrrpInstance) -> Option<IpAddr> {
     instance.source.filter(|_| !instance.track_source)
+}
+
+/// Returns the gateways of the instance's default routes. Other routes sometimes name the VIP to mean "on this link".
+fn gateways(instance: &VrrpInstance) -> FxHashSet<IpAddr> {
+    let defaults = instance.routes.iter().filter(|route| route.destination.length() == 0);
+    defaults.filter_map(|route| route.gateway).filter(|gateway| !is_link_local(*gateway)).collect()
+}
+
+fn is_on_loopback(address: &VirtualAddress) -> bool {
+    address.dev.as_ref().is_some_and(|name| name.as_str() == "lo")
+}
+
+/// Linux treats every IPv4 address in a prefix on `lo` as its own.
+fn subnet_on_loopback(vip: &VirtualAddress) -> Option<String> {
+    let prefix = vip.prefix;
+    if !is_on_loopback(vip) || prefix.address().is_ipv6() || prefix == Prefix::host(prefix.address()) {
+        return None;
+    }
+    // The first address of a prefix shows that the whole prefix is meant to be local.
+    (prefix != prefix.subnet()).then(|| {
+        format!(
+            "VIP {prefix} on `lo` makes the MASTER treat all of {} as its own addresses, so it cannot reach the hosts \
+             there; remove `dev lo`, or use /32",
+            prefix.subnet()
+        )
+    })
 }
 
 fn short_prefix(vip: Prefix) -> Option<String> {

@@ -9,4 +9,5 @@ mod skipped;
 pub use self::header::BadHeader;
 pub use self::operation::Operation;
 pub use self::reader::{Occurrence, ScriptReader};
+pub use self::shell::{commands, file_name};
 pub use self::skipped::{SkipReason, Skipped};

@@ -85,8 +85,13 @@ impl Line {
     }
 }
 
+/// Returns the words of each command that `argv` runs, including those in the argument of `sh -c`.
+pub fn commands(argv: &[String]) -> Vec<Vec<String>> {
+    Line::of_argv(argv).commands
+}
+
 /// Returns the last component of a path. A word with spaces is a message, and is returned whole.
-pub(super) fn file_name(word: &str) -> &str {
+pub fn file_name(word: &str) -> &str {
     word.rsplit_once('/').filter(|_| !word.contains(' ')).map_or(word, |(_, name)| name)
 }
 

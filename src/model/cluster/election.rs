@@ -72,14 +72,27 @@ fn weight_too_small(
         return None;
     }
 
+    let code = "weight-too-small";
+    let keyword = master_range.keyword.unwrap_or_default();
     let text = format!(
         "failed checks cannot cause a failover: the priority of {} never falls below {}, and {} has at \
-         most {backup_max}; use a larger weight",
-        nodes[master.node].name, master_range.min, nodes[backup.node].name
+         most {backup_max}; use a larger weight{}",
+        nodes[master.node].name,
+        master_range.min,
+        nodes[backup.node].name,
+        stop_exception(code, keyword)
     );
-    let keyword = master_range.keyword.unwrap_or_default();
-    let inconsistency = Inconsistency::of_instance(master, backup.node, "weight-too-small", keyword, text);
+    let inconsistency = Inconsistency::of_instance(master, backup.node, code, keyword, text);
     Some(Inconsistency { effect: Effect::PoorPriorities, ..inconsistency })
+}
+
+/// Returns the end of a message about a weight without effect in the block `keyword`. Many sites have a script that fails
+/// over by stopping the daemon, which the configuration does not show.
+pub fn stop_exception(code: &str, keyword: &str) -> String {
+    if keyword != "track_script" {
+        return String::new();
+    }
+    format!(". If the script stops the daemon to fail over, add the comment `# vrrpd: allow {code}`")
 }
 
 /// Names the MASTER and the backups that take over from it, with their failover times.

@@ -27,6 +27,7 @@ mod tolerated;
 
 pub use comparison::Comparison;
 pub use contested::ContestedVip;
+pub use election::stop_exception;
 pub use inconsistency::{Block, Effect, Inconsistency};
 pub use node_instance::NodeInstance;
 pub use priority_range::PriorityRange;

@@ -262,7 +262,7 @@ impl InstanceSettings {
     }
 
     /// Returns the effective priority while every check passes.
-    pub(super) fn healthy_priority(&self) -> Priority {
+    pub fn healthy_priority(&self) -> Priority {
         self.priority_range.map_or(self.priority, PriorityRange::passing)
     }
 

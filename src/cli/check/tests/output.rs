@@ -55,7 +55,7 @@ fn a_weight_that_is_too_small() {
     let check = "vrrp_script chk {\n    script /bin/true\n    interval 2\n}\n\n".to_owned();
     let node = |priority| check.clone() + &instance("web", priority, track, "10.0.0.100");
     insta::assert_snapshot!(output(&[("a", &node(150)), ("b", &node(100))]), @r"
-    warning[weight-too-small]: failed checks cannot cause a failover: the priority of a never falls below 145, and b has at most 100; use a larger weight
+    warning[weight-too-small]: failed checks cannot cause a failover: the priority of a never falls below 145, and b has at most 100; use a larger weight. If the script stops the daemon to fail over, add the comment `# vrrpd: allow weight-too-small`
       --> a.conf:10:5
        |
     10 |     track_script {

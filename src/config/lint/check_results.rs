@@ -1,0 +1,138 @@
+//! Lints for health checks whose result does not follow the state of the service.
+
+use rustc_hash::FxHashSet;
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::text::nearest;
+
+use super::Finding;
+use super::command_line::{CommandLine, shell_words};
+use super::destination::Request;
+use super::health_checks::{HealthChecks, Script, Subject, named_server};
+
+pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Finding>) {
+    let tracked_files: FxHashSet<&str> = model.track_files.iter().map(|file| file.path.as_str()).collect();
+    for script in checks.tracked() {
+        let name = script.name();
+        let mut add = |code, text| found.push(Finding::of_script(name, code, script.keyword(), text));
+
+        if let Some(reason) = why_it_cannot_fail(script, &tracked_files) {
+            let text = format!(
+                "`{name}` succeeds even if the service has failed, because {reason}; make it exit with the status of the test"
+            );
+            add("check-cannot-fail", text);
+        }
+        if script.command_line().is_some_and(|line| line.kills_processes()) {
+            let text = format!(
+                "`{name}` terminates the processes that it looks for; add `-0`, which sends no signal"
+            );
+            add("check-stops-service", text);
+        }
+        if let Some(server) = script.process.as_deref().and_then(misspelled_server) {
+            add("misspelled-process", misspelling_text(name, server));
+        }
+        for destination in &script.destinations {
+            if let (Request::Http { tls, .. }, Some(port)) = (&destination.request, destination.port)
+                && let Some(mismatch) = tls_mismatch(*tls, port)
+            {
+                add("wrong-protocol", format!("`{name}` {mismatch}; correct the scheme or the port"));
+            }
+        }
+    }
+
+    for process in &model.track_processes {
+        if let Some(server) = misspelled_server(&process.process) {
+            let (block, name) = ("vrrp_track_process", process.name.clone());
+            let text = misspelling_text(&name, server);
+            found.push(Finding { code: "misspelled-process", block, name, keyword: "process", text });
+        }
+    }
+
+    for instance in &model.instances {
+        found.extend(reversed_check(instance, checks));
+        found.extend(stopped_service(instance, checks));
+    }
+}
+
+fn why_it_cannot_fail(script: &Script<'_>, tracked_files: &FxHashSet<&str>) -> Option<String> {
+    let line = script.command_line()?;
+    // Such a command passes its result on through the file.
+    let writes_tracked_file = shell_words(line.shell_text()?).any(|word| tracked_files.contains(word));
+    if writes_tracked_file { None } else { line.why_it_cannot_fail() }
+}
+
+/// Returns the common server of whose name `process` is a misspelling. Short names resemble too many others.
+fn misspelled_server(process: &str) -> Option<&'static str> {
+    const CANDIDATES: [&str; 3] = ["haproxy", "nginx", "pgbouncer"];
+
+    let server = nearest(process, CANDIDATES)?;
+    // `pgrep` matches a part of a name, and a second instance of a server often has a suffix.
+    let is_variant = process.contains(server) || server.contains(process);
+    let is_pattern = !process.chars().all(|c| c.is_ascii_alphanumeric());
+    // Many other programs end in `proxy`.
+    let is_other = process.chars().next() != server.chars().next();
+    (!is_variant && !is_pattern && !is_other).then_some(server)
+}
+
+fn misspelling_text(check: &str, server: &str) -> String {
+    format!(
+        "`{check}` looks for a process whose name resembles `{server}`, so it probably never succeeds; correct the name"
+    )
+}
+
+/// Describes an HTTP request that goes to the standard port of the other scheme.
+pub(super) fn tls_mismatch(tls: bool, port: u16) -> Option<&'static str> {
+    match (tls, port) {
+        (true, 80) => Some("uses TLS on port 80, where servers expect plain HTTP"),
+        (false, 443) => Some("uses plain HTTP on port 443, where servers expect TLS"),
+        _ => None,
+    }
+}
+
+/// Reports `reverse` on the check of a server, which makes a node with a failed server the preferred one.
+fn reversed_check(instance: &VrrpInstance, checks: &HealthChecks<'_>) -> Option<Finding> {
+    let mut services =
+        checks.tracked_by(instance).filter(|tracked| tracked.script.subject == Subject::LocalService);
+    let first = services.next()?;
+    // Beside an ordinary check, a reversed one detects a condition such as a maintenance page.
+    if !first.reverse || services.any(|tracked| !tracked.reverse) || first.script.selects_role {
+        return None;
+    }
+    if first.script.process.as_deref().is_some_and(|process| named_server(process).is_none()) {
+        return None;
+    }
+
+    let text = format!(
+        "`{}` is tracked with `reverse`, so a node loses the VIPs while its service works; remove `reverse`",
+        first.script.name()
+    );
+    Some(Finding::of_instance(&instance.name, "check-reversed", "track_script", text))
+}
+
+/// Reports a notify script that stops the service which the node needs in order to become or stay MASTER.
+fn stopped_service(instance: &VrrpInstance, checks: &HealthChecks<'_>) -> Option<Finding> {
+    for (keyword, command) in
+        [("notify_master", &instance.notify.master), ("notify_backup", &instance.notify.backup)]
+    {
+        let Some(command) = command else { continue };
+        let Some(service) = CommandLine::new(&command.argv).service_of("stop") else { continue };
+
+        let is_service = |script: &Script<'_>| {
+            script.process.as_deref() == Some(service) || script.server == Some(service)
+        };
+        let mut scripts =
+            checks.tracked_by(instance).filter(|tracked| !tracked.reverse && is_service(tracked.script));
+        let script = scripts.next().map(|tracked| tracked.script.name());
+        let process = instance
+            .track_processes
+            .iter()
+            .find(|entry| !entry.reverse && named_server(&entry.name) == Some(service));
+        let Some(check) = script.or(process.map(|entry| entry.name.as_str())) else { continue };
+
+        let text = format!(
+            "`{keyword}` stops the service that `{check}` tests, so that check fails on a node that must hold the VIPs; \
+             keep the service running on all nodes"
+        );
+        return Some(Finding::of_instance(&instance.name, "check-stops-service", keyword, text));
+    }
+    None
+}
