@@ -46,10 +46,18 @@ pub static ALL: &[Lint] = &[
         code: "check-cannot-fail",
         title: "a health check succeeds even if the service has failed",
         why: "Only the exit status of a check counts. A shell returns that of its last command, so `|| true`, `; \
-              exit 0` or `| wc -l` hides the failure, and the VIP stays on the node. `ps aux | grep NAME` always \
-              finds itself.",
+              exit 0` or `| wc -l` hides the failure, and the VIP stays on the node. In a shell, `ps aux | grep \
+              NAME` and `pgrep -f NAME` find the check itself.",
         example: "vrrp_script chk { script \"/bin/sh -c 'pidof haproxy || true'\" }",
         remedy: "End the command with the test, such as `pidof haproxy`.",
+    },
+    Lint {
+        code: "check-cannot-pass",
+        title: "a health check fails even if the service runs",
+        why: "The process name is a misspelling of `haproxy`, `nginx` or `pgbouncer`, or the check runs `killall \
+              -0` as a user that may not signal the server. `--cluster` also reports `/bin/false`.",
+        example: "vrrp_script chk { script \"/usr/bin/pidof haprxy\" }",
+        remedy: "Correct the name. Use `pidof`, which needs no privileges.",
     },
     Lint {
         code: "check-of-other-host",
@@ -71,10 +79,11 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "check-reversed",
-        title: "the check of a service is tracked with `reverse`",
-        why: "`reverse` inverts the result, so the VIP moves to a node whose service has failed, or to none.",
+        title: "the check of a service has the opposite result",
+        why: "`reverse` inverts the result, and `quorum_max 0` requires that no such process runs. The VIP \
+              therefore moves to a node whose service has failed, or to none.",
         example: "vrrp_script chk { script \"/usr/bin/pidof haproxy\" weight -60 reverse }",
-        remedy: "Remove `reverse`. A negative weight already applies while the check fails.",
+        remedy: "Remove `reverse` or `quorum_max`. A negative weight already applies while the check fails.",
     },
     Lint {
         code: "check-stops-service",
@@ -235,6 +244,14 @@ pub static ALL: &[Lint] = &[
         remedy: "Use the same `fence` blocks on every node. `action`, `timeout` and `delay` may differ.",
     },
     Lint {
+        code: "gateway-splits",
+        title: "the VIPs of a router do not move together when a link fails",
+        why: "A router forwards traffic only while it has both its inside VIP and its default route. Without a \
+              sync group, only the instance on the failed link moves.",
+        example: "vrrp_instance wan { interface eth0 virtual_routes { default via 192.0.2.1 } ... }\nvrrp_instance lan { interface eth1 ... }      # without a vrrp_sync_group",
+        remedy: "Put both instances into one `vrrp_sync_group`. Allow this lint if the node forwards nothing.",
+    },
+    Lint {
         code: "groups-differ",
         title: "nodes have different sync groups",
         why: "Instances that fail over together on one node fail over separately on another, so a gateway's inside \
@@ -269,15 +286,6 @@ pub static ALL: &[Lint] = &[
         remedy: "Use the same `vrrp_takeover` block, with the same name, on every node.",
     },
     Lint {
-        code: "loopback-interface",
-        title: "a subnet or the adverts are on the loopback interface",
-        why: "Linux treats every IPv4 address of a prefix on `lo` as its own, so the MASTER cannot reach the \
-              clients in that subnet. Multicast adverts on `lo` reach no other node.",
-        example: "virtual_ipaddress { 10.0.0.100/24 dev lo }",
-        remedy: "Use the LAN's interface. A VIP that a routing daemon announces can be on `lo` with the prefix length \
-              32.",
-    },
-    Lint {
         code: "master-without-check",
         title: "the master lacks a health check that a backup has",
         why: "The node with the highest priority keeps the VIPs when the tracked script, process, file, interface \
@@ -293,14 +301,6 @@ pub static ALL: &[Lint] = &[
               count such a node as a standby.",
         example: "a.conf: metrics 10.0.0.1:9165\nb.conf: metrics 10.0.0.1:9165",
         remedy: "Give each node its own address in `metrics`. A file for all nodes can select it with `@NAME` conditions.",
-    },
-    Lint {
-        code: "misspelled-process",
-        title: "a health check looks for a misspelled process",
-        why: "The name differs by a letter or two from `haproxy`, `nginx` or `pgbouncer`. No such process runs, so \
-              the check always fails.",
-        example: "vrrp_script chk { script \"/usr/bin/pidof haprxy\" }",
-        remedy: "Correct the name.",
     },
     Lint {
         code: "multicast-differs",
@@ -347,11 +347,11 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "no-usable-real-server",
-        title: "a virtual server can use none of its real servers",
-        why: "A real server with weight 0 receives no new connections. While the total weight is below `quorum` \
-              plus `hysteresis`, the virtual server counts as down even if every real server is healthy.",
-        example: "virtual_server 10.0.0.100 80 { quorum 3 ... }      # with two real servers of weight 1",
-        remedy: "Raise the weights, or lower `quorum`.",
+        title: "every real server of a virtual server has weight 0",
+        why: "A real server with weight 0 receives no new connections, and the virtual server has no \
+              `sorry_server`.",
+        example: "virtual_server 10.0.0.100 80 { real_server 10.0.0.11 80 { weight 0 } }",
+        remedy: "Raise the weight of a real server.",
     },
     Lint {
         code: "nodes-differ",
@@ -555,6 +555,14 @@ pub static ALL: &[Lint] = &[
         remedy: "Remove `vrrp_strict`, unless the node is only a gateway.",
     },
     Lint {
+        code: "subnet-on-loopback",
+        title: "a VIP puts a whole subnet on the loopback interface",
+        why: "Linux treats every IPv4 address of a prefix on `lo` as its own, so the MASTER cannot reach the \
+              clients in that subnet.",
+        example: "virtual_ipaddress { 10.0.0.100/24 dev lo }",
+        remedy: "Remove `dev lo`. A VIP that a routing daemon announces can be on `lo` with the prefix length 32.",
+    },
+    Lint {
         code: "subnet-out-of-reach",
         title: "a VIP is outside the node's subnets",
         why: "Hosts on the LAN resolve only addresses of their own subnet, so a VIP from another subnet is \
@@ -628,9 +636,9 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "vip-in-use",
-        title: "a VIP is also a static address or a gateway",
-        why: "A node has its static addresses in every state, so the VIP is on two nodes. A VIP that is the \
-              gateway of the instance's default route conflicts with that router.",
+        title: "a VIP is also a static address, a peer or a gateway",
+        why: "A node has its static addresses in every state, so the VIP is on two nodes. A VIP that is a \
+              `unicast_peer`, or the gateway of the instance's default route, conflicts with that host.",
         example: "static_ipaddress { 10.0.0.100/24 dev eth0 }\nvrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } ... }",
         remedy: "Use an address that nothing else has as the VIP.",
     },

@@ -1,13 +1,14 @@
 //! Lints for health checks whose result does not follow the state of the service.
 
-use rustc_hash::FxHashSet;
-use vrrpd_model::config::{Model, VrrpInstance};
-use vrrpd_model::text::nearest;
+use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::config::{Model, Test, TrackProcess, VrrpInstance};
+use vrrpd_model::text::{nearest, seconds};
 
 use super::Finding;
 use super::command_line::{CommandLine, shell_words};
 use super::destination::Request;
 use super::health_checks::{HealthChecks, Script, Subject, named_server};
+use super::scripts::LONGEST_DETECTION;
 
 pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Finding>) {
     let tracked_files: FxHashSet<&str> = model.track_files.iter().map(|file| file.path.as_str()).collect();
@@ -28,7 +29,13 @@ pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Fin
             add("check-stops-service", text);
         }
         if let Some(server) = script.process.as_deref().and_then(misspelled_server) {
-            add("misspelled-process", misspelling_text(name, server));
+            add("check-cannot-pass", misspelling_text(name, server));
+        }
+        if lacks_permission(script) {
+            let text = format!(
+                "the `user` of `{name}` may not signal other users' processes, so it never succeeds; use `pidof`"
+            );
+            add("check-cannot-pass", text);
         }
         for destination in &script.destinations {
             if let (Request::Http { tls, .. }, Some(port)) = (&destination.request, destination.port)
@@ -39,24 +46,61 @@ pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Fin
         }
     }
 
-    for process in &model.track_processes {
-        if let Some(server) = misspelled_server(&process.process) {
-            let (block, name) = ("vrrp_track_process", process.name.clone());
-            let text = misspelling_text(&name, server);
-            found.push(Finding { code: "misspelled-process", block, name, keyword: "process", text });
-        }
-    }
-
+    lint_processes(model, found);
     for instance in &model.instances {
         found.extend(reversed_check(instance, checks));
         found.extend(stopped_service(instance, checks));
     }
 }
 
+fn lint_processes(model: &Model, found: &mut Vec<Finding>) {
+    // Whether any instance tracks the process with `reverse`.
+    let mut reversed: FxHashMap<&str, bool> = FxHashMap::default();
+    for entry in model.instances.iter().flat_map(|instance| &instance.track_processes) {
+        *reversed.entry(&entry.name).or_default() |= entry.reverse;
+    }
+
+    for process in &model.track_processes {
+        let TrackProcess { name, terminate_delay, .. } = process;
+        let Some(&is_reversed) = reversed.get(name.as_str()) else { continue };
+        let mut add = |code, keyword, text| {
+            found.push(Finding { code, block: "vrrp_track_process", name: name.clone(), keyword, text });
+        };
+
+        if let Some(server) = misspelled_server(&process.process) {
+            add("check-cannot-pass", "process", misspelling_text(name, server));
+        }
+        let forbids_process = process.quorum_max == Some(0);
+        if let Some(server) = named_server(&process.process).filter(|_| forbids_process != is_reversed) {
+            let cause = if is_reversed { "`reverse`" } else { "`quorum_max 0`" };
+            let text = format!("with {cause}, `{name}` counts as failed while {server} runs; remove {cause}");
+            add("check-reversed", "quorum_max", text);
+        }
+        if *terminate_delay > LONGEST_DETECTION {
+            let text = format!(
+                "`{name}` fails only {} after the process has exited; lower the delay, which is in seconds",
+                seconds(*terminate_delay)
+            );
+            add("check-too-slow", "terminate_delay", text);
+        }
+    }
+}
+
+/// Whether the script signals a common server as a user that the server does not run as.
+fn lacks_permission(script: &Script<'_>) -> bool {
+    let Test::Run(command) = &script.settings.test else { return false };
+    let Some(account) = &command.account else { return false };
+    // The workers of nginx run as `nobody` by default.
+    matches!(account.user.as_str(), "nobody" | "keepalived_script")
+        && script.server.is_some_and(|server| server != "nginx")
+        && CommandLine::new(&command.argv).sends_null_signal()
+}
+
 fn why_it_cannot_fail(script: &Script<'_>, tracked_files: &FxHashSet<&str>) -> Option<String> {
     let line = script.command_line()?;
     // Such a command passes its result on through the file.
-    let writes_tracked_file = shell_words(line.shell_text()?).any(|word| tracked_files.contains(word));
+    let writes_tracked_file =
+        shell_words(line.shell_text().unwrap_or_default()).any(|word| tracked_files.contains(word));
     if writes_tracked_file { None } else { line.why_it_cannot_fail() }
 }
 

@@ -7,7 +7,7 @@ use vrrpd_model::config::{Authentication, Model};
 
 use super::health_checks::HealthChecks;
 use super::unbacked_vips::UnbackedVips;
-use super::{Finding, Member, interfaces, node_checks, peers, tracking, traffic};
+use super::{Finding, Member, interfaces, node_checks, peers, tracking, traffic, unicast};
 
 /// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]
@@ -64,6 +64,7 @@ fn compare_instances(
 
     let mut of_tracking = Vec::new();
     for peers in &routers {
+        unicast::compare(peers, findings);
         tracking::compare(peers, &mut of_tracking);
     }
 

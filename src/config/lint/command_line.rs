@@ -47,12 +47,19 @@ impl<'m> CommandLine<'m> {
 
     /// Explains why the exit status is 0 even if the service has failed. The reason quotes no argument.
     pub(super) fn why_it_cannot_fail(self) -> Option<String> {
+        if let [program, verb, ..] = self.argv
+            && file_name(program) == "systemctl"
+            && matches!(verb.as_str(), "is-enabled" | "show")
+        {
+            return Some(format!("`systemctl {verb}` does not test whether the unit runs"));
+        }
+
         let text = self.shell_text()?.trim().trim_end_matches(';');
         if text.ends_with('&') {
             return Some("it runs in the background".to_owned());
         }
-        if greps_for_itself(text) {
-            return Some("`grep` finds its own command line in the output of `ps`".to_owned());
+        if finds_itself(text) {
+            return Some("the pattern matches the check's own command line".to_owned());
         }
 
         let (before, last) = text.split_at(text.rfind(['|', ';', '&'])? + 1);
@@ -85,6 +92,11 @@ impl<'m> CommandLine<'m> {
             word.starts_with('-') && !is_harmless_option
         };
         matches!(file_name(program), "killall" | "pkill") && !arguments.iter().any(selects_signal)
+    }
+
+    /// Whether the command tests a process with the signal 0, which needs the permission to signal it.
+    pub(super) fn sends_null_signal(self) -> bool {
+        matches!(self.program(), "killall" | "pkill") && self.argv.iter().any(|word| word == "-0")
     }
 
     /// Returns the name of the process or systemd unit whose presence the command tests.
@@ -138,14 +150,15 @@ pub(super) fn shell_words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| c.is_whitespace() || "|&;()<>{}`'\"".contains(c)).filter(|word| !word.is_empty())
 }
 
-/// Whether `text` is like `ps aux | grep haproxy`.
-fn greps_for_itself(text: &str) -> bool {
-    let words: Vec<&str> = text.split_whitespace().map(file_name).collect();
-    match words[..] {
+/// Whether `text` is like `ps aux | grep haproxy`, or has a `pgrep -f` for which the shell must wait.
+fn finds_itself(text: &str) -> bool {
+    let words =
+        text.split_whitespace().filter(|word| !word.contains('>') && !matches!(*word, "/dev/null" | "-q"));
+    match words.map(file_name).collect::<Vec<_>>()[..] {
         ["ps", "aux" | "ax" | "-ef" | "-aux", "|", "grep", name]
-        | ["ps", "aux" | "ax" | "-ef" | "-aux", "|", "grep", "-q", name] => {
-            name.chars().all(char::is_alphanumeric)
-        }
+        | ["ps", "aux" | "ax" | "-ef" | "-aux", "|", "grep", name, "||", "exit", _]
+        | ["pgrep", "-f", name, "||", "exit", _]
+        | ["pgrep", "-f", name, "&&", "exit", "0", ..] => name.chars().all(char::is_alphanumeric),
         _ => false,
     }
 }

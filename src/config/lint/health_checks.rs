@@ -151,6 +151,11 @@ impl<'m> HealthChecks<'m> {
         self.scripts.iter().filter(|script| !self.tracked.contains(script.name()))
     }
 
+    /// Whether `instance` tracks a common server, such as HAProxy.
+    pub(super) fn tracks_server(&self, instance: &VrrpInstance) -> bool {
+        self.tracked_by(instance).any(|tracked| tracked.script.server.is_some())
+    }
+
     /// Iterates over the scripts that `instance` or its sync group tracks.
     pub(super) fn tracked_by<'c>(
         &'c self,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::cluster::{PriorityRange, stop_exception};
-use vrrpd_model::config::{Model, Preemption, Transport};
+use vrrpd_model::config::{Model, Preemption};
 use vrrpd_model::text::seconds;
 use vrrpd_model::units::{IfName, is_link_local};
 
@@ -51,12 +51,6 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                 seconds(failover_time(instance))
             );
             add("slow-failover", "advert_int", text);
-        }
-        if matches!(instance.transport, Transport::Multicast { .. })
-            && instance.interface.as_ref().is_some_and(|name| name.as_str() == "lo")
-        {
-            let text = "multicast adverts on `lo` reach no other node, so every node becomes MASTER; name the LAN's interface";
-            add("loopback-interface", "interface", text.to_owned());
         }
         for vip in instance.all_addresses() {
             let address = vip.prefix.address();

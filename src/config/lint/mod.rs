@@ -12,6 +12,7 @@ mod destination;
 mod drains;
 pub mod failover;
 mod finding;
+mod gateways;
 mod health_checks;
 mod instances;
 mod interfaces;
@@ -32,6 +33,7 @@ mod tests;
 mod tracking;
 mod traffic;
 mod unbacked_vips;
+mod unicast;
 mod untracked;
 mod vips;
 
@@ -110,6 +112,7 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     client_probes::lint(model, &mut found);
     drains::lint(model, &mut found);
     instances::lint(model, &mut found);
+    found.extend(gateways::lint(model, &checks));
     vips::lint(model, &mut found);
     no_accept::lint(model, &checks, &mut found);
     servers::lint(model, &mut found);

@@ -3,12 +3,13 @@
 use std::net::IpAddr;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_model::config::{Prefix, VipIndex};
+use vrrpd_model::config::VipIndex;
 
 use super::check_targets::{is_peer, other_node};
 use super::destination::{Destination, Request};
-use super::health_checks::{Script, Subject};
+use super::health_checks::{Script, Subject, TrackedScript};
 use super::peers::Peer;
+use super::subnets::covers;
 use super::{Finding, Member};
 
 /// Adds at most one finding for each script of each node, with the index of that node.
@@ -27,8 +28,9 @@ pub(super) fn compare(nodes: &[Member<'_>], routers: &[Vec<Peer<'_>>], found: &m
             };
             for tracked in peer.checks.tracked_by(peer.instance) {
                 let script = tracked.script;
-                let finding =
-                    other_node(tracked, is_other).or_else(|| different_test(preferred, peer, script));
+                let finding = other_node(tracked, is_other)
+                    .or_else(|| constant_failure(peer, tracked))
+                    .or_else(|| different_test(preferred, peer, script));
                 if let Some(finding) = finding
                     && reported.insert((peer.node, script.name()))
                 {
@@ -76,9 +78,7 @@ fn common_host<'c, 'm>(peers: &'c [Peer<'m>]) -> Option<(&'c Script<'m>, IpAddr)
     let is_common = peers.iter().all(|peer| only_destination(peer).is_some_and(|(_, own)| own == address));
 
     let instance = peers.first()?.instance;
-    let is_on_subnet = instance.all_addresses().any(|vip| {
-        Prefix::new(address, vip.prefix.length()).is_some_and(|prefix| prefix.subnet() == vip.prefix.subnet())
-    });
+    let is_on_subnet = instance.all_addresses().any(|vip| covers(vip.prefix, address));
     let is_gateway = instance.routes.iter().any(|route| route.gateway == Some(address));
     let is_reported = peers.iter().any(|peer| is_peer(peer.instance, address));
     (is_common && is_on_subnet && !is_gateway && !is_reported).then_some((script, address))
@@ -106,14 +106,24 @@ fn different_test(preferred: &Peer<'_>, peer: &Peer<'_>, script: &Script<'_>) ->
 
     let difference = if is_program(counterpart, "true") && !is_program(script, "true") {
         format!("always succeeds on {a}, but not on {b}")
-    } else if is_program(counterpart, "false") != is_program(script, "false") {
-        format!("always fails on {}", if is_program(script, "false") { b } else { a })
     } else {
         let what = local_difference(&counterpart.destinations, &script.destinations)?;
         format!("probes different {what} on {a} and {b}")
     };
     let text = format!("`{name}` {difference}; use the same test on all nodes");
     Some(Finding::of_script(name, "check-tests-differ", script.keyword(), text))
+}
+
+/// Reports `/bin/false`. In a single file that may be a way to park the node, but a cluster then lacks that node.
+fn constant_failure(peer: &Peer<'_>, tracked: TrackedScript<'_, '_>) -> Option<Finding> {
+    let name = tracked.script.name();
+    (is_program(tracked.script, "false") && !tracked.reverse).then(|| {
+        let text = format!(
+            "`{name}` always fails on {}, whatever the state of its service; restore the test",
+            peer.name
+        );
+        Finding::of_script(name, "check-cannot-pass", "script", text)
+    })
 }
 
 fn is_program(script: &Script<'_>, program: &str) -> bool {

@@ -26,8 +26,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             });
         };
 
-        if let Some(text) = lacking_weight(server) {
-            add("no-usable-real-server", "quorum", text);
+        if has_only_weight_0(server) {
+            let text = "every real server has weight 0, so none receives connections; raise a `weight`";
+            add("no-usable-real-server", "real_server", text.to_owned());
         }
         if let Service::Address { port, .. } = server.service
             && server.protocol == Some(Protocol::Udp)
@@ -39,7 +40,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("wrong-protocol", "protocol", text);
         }
-        if let Some(text) = server.real_servers.iter().find_map(wrong_scheme) {
+        if let Some(text) = server.real_servers.first().and_then(wrong_scheme)
+            && server.real_servers.iter().all(|real| wrong_scheme(real).is_some())
+        {
             add("wrong-protocol", "real_server", text);
         }
         if let Some(text) = check_of_sibling(server) {
@@ -65,27 +68,16 @@ fn has_http_or_tcp_check(server: &VirtualServer) -> bool {
     checkers(server).any(|checker| matches!(checker, Checker::Tcp(_) | Checker::Http(_)))
 }
 
-/// Describes a virtual server whose real servers cannot reach the quorum even if all are up.
-fn lacking_weight(server: &VirtualServer) -> Option<String> {
+fn has_only_weight_0(server: &VirtualServer) -> bool {
     let sets_weight = |checker: &Checker| match checker {
         Checker::Misc(check) => check.dynamic,
         other => matches!(other, Checker::File(_)),
     };
-    if server.real_servers.is_empty() || checkers(server).any(sets_weight) {
-        return None;
-    }
-
-    let weights = server.real_servers.iter().map(|real| u64::from(real.weight.unwrap_or(server.weight)));
-    let total: u64 = weights.sum();
-    let needed = u64::from(server.quorum) + u64::from(server.hysteresis);
-    if total == 0 {
-        // With a sorry server, this is how a maintenance page is turned on.
-        let text = "every real server has weight 0, so none receives connections; raise a `weight`";
-        return server.sorry_server.is_none().then(|| text.to_owned());
-    }
-    (total < needed).then(|| {
-        format!("the real servers have a total weight of {total}, but the quorum needs {needed}; lower `quorum` or `hysteresis`")
-    })
+    // With a sorry server, this is how a maintenance page is turned on.
+    server.sorry_server.is_none()
+        && !server.real_servers.is_empty()
+        && server.real_servers.iter().all(|real| real.weight.unwrap_or(server.weight) == 0)
+        && !checkers(server).any(sets_weight)
 }
 
 fn wrong_scheme(real: &RealServer) -> Option<String> {
@@ -105,21 +97,25 @@ fn wrong_scheme(real: &RealServer) -> Option<String> {
     None
 }
 
-/// Describes a real server whose checks all go to another real server, as after a block was copied.
+/// Describes a real server whose checks all go to the VIP, or to another real server, as after a block was copied.
 fn check_of_sibling(server: &VirtualServer) -> Option<String> {
-    let addresses: FxHashSet<IpAddr> = server.real_servers.iter().map(|real| real.address).collect();
+    let mut addresses: FxHashSet<IpAddr> = server.real_servers.iter().map(|real| real.address).collect();
+    if let Service::Address { address, .. } = server.service {
+        addresses.insert(address);
+    }
+
     for real in &server.real_servers {
-        let sibling = |checker: &Checker| {
-            checker
-                .connection()?
-                .address
-                .filter(|address| *address != real.address && addresses.contains(address))
+        let other_host = |checker: &Checker| {
+            // A firewall mark can direct the check to the real server.
+            let connection = checker.connection().filter(|connection| connection.fwmark == 0)?;
+            connection.address.filter(|address| *address != real.address && addresses.contains(address))
         };
-        if let Some(other) = real.checkers.first().and_then(sibling)
-            && real.checkers.iter().all(|checker| sibling(checker).is_some())
+        if let Some(other) = real.checkers.first().and_then(other_host)
+            && real.checkers.iter().all(|checker| other_host(checker).is_some())
         {
             return Some(format!(
-                "the health check of {} connects to {other}, which is another real server; remove its `connect_ip`",
+                "the health check of real server {} connects to {other}, so it does not detect that server's failure; \
+                 remove its `connect_ip`",
                 real.address
             ));
         }

@@ -52,8 +52,10 @@ fn permanent_addresses(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>>
 /// prefixes (/32 or /128), which reveal nothing about the subnet.
 fn share_subnet(own: Prefix, other: Prefix) -> bool {
     let is_host = |prefix: Prefix| prefix == Prefix::host(prefix.address());
-    let covers = |one: Prefix, address: IpAddr| {
-        Prefix::new(address, one.length()).is_some_and(|same| same.subnet() == one.subnet())
-    };
     (is_host(own) && is_host(other)) || covers(own, other.address()) || covers(other, own.address())
+}
+
+/// Whether `address` is in the subnet of `prefix`.
+pub(super) fn covers(prefix: Prefix, address: IpAddr) -> bool {
+    Prefix::new(address, prefix.length()).is_some_and(|same| same.subnet() == prefix.subnet())
 }

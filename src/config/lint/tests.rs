@@ -134,6 +134,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let with_server = |protocol: &str, line: &str| {
         let text =
             server("10.0.0.100", "delay_loop 6").replace("protocol TCP", &format!("protocol {protocol}"));
+        let text = if protocol == "UDP" { text.replace("TCP_CHECK", "PING_CHECK") } else { text };
         text.replace(VIP, &format!("{VIP}\n {line}"))
     };
     let grouped = |text: String| format!("{GROUP}{text}");
@@ -503,8 +504,8 @@ fn a_group_with_split_priorities_has_no_master() {
     assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);
 }
 
-/// Lints the sample configurations in Debian's keepalived package. Only two get a warning, and rightly so: they have a
-/// virtual server whose address is not a VIP.
+/// Lints the sample configurations in Debian's keepalived package. Only three get a warning, and rightly so: two have a
+/// virtual server whose address is not a VIP, and one has `SSL_GET` on port 80.
 #[test]
 fn keepalived_samples_trigger_only_the_expected_lints() {
     let mut found = Vec::new();
@@ -516,8 +517,12 @@ fn keepalived_samples_trigger_only_the_expected_lints() {
     }
     found.sort_unstable();
     found.dedup();
-    let argued = ["keepalived.conf.SSL_GET", "keepalived.conf.sample"];
-    let argued = argued.map(|name| (name.to_owned(), "virtual-server-without-address"));
+    let argued = [
+        ("keepalived.conf.SSL_GET", "virtual-server-without-address"),
+        ("keepalived.conf.sample", "virtual-server-without-address"),
+        ("keepalived.conf.virtualhost", "wrong-protocol"),
+    ];
+    let argued = argued.map(|(name, code)| (name.to_owned(), code));
     assert!(found.is_empty() || found == argued, "{found:?}");
 }
 

@@ -22,11 +22,8 @@ pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Fin
         model.omitted_scripts.iter().map(|omitted| omitted.name.as_str()).collect();
 
     for script in checks.untracked().filter(|script| !omitted.contains(script.name())) {
-        let is_needed = if script.subject == Subject::Network {
-            coverage.lacks_any_check
-        } else {
-            coverage.lacks_service_check
-        };
+        let is_needed =
+            if script.tests_service() { coverage.lacks_service_check } else { coverage.lacks_any_check };
         let (code, text) = if is_needed {
             let text = "no instance tracks this script, so it never runs and cannot cause a failover; add it to a \
                         `track_script` block";

@@ -42,7 +42,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                 }
 
                 if let Some(text) = subnet_on_loopback(vip) {
-                    add("loopback-interface", text);
+                    add("subnet-on-loopback", text);
                 }
 
                 let address = vip.prefix.address();

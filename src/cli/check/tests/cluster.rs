@@ -105,7 +105,8 @@ fn a_difference_that_changes_traffic_is_a_warning() {
 #[test]
 fn real_servers_are_compared_apart_from_local_values() {
     let server = "virtual_server 10.0.0.100 80 {|lb_algo rr|delay_loop 5|lb_kind DR|protocol TCP|\
-                  real_server 10.0.0.11 80 {|weight 1|HTTP_GET {|connect_port 80|url {|path /up|}|}|}|}|";
+                  real_server 10.0.0.11 80 {|weight 1|HTTP_GET {|connect_port 80|url {|path /up|}|}|}|\
+                  real_server 10.0.0.12 80 {|TCP_CHECK {|}|}|}|";
     for (old, new, expected) in [
         ("lb_kind DR", "lb_kind NAT", Some("servers-differ")),
         ("connect_port 80", "connect_port 81", Some("servers-differ")),

@@ -30,6 +30,14 @@ enum Edit<'t> {
 }
 use Edit::{Backup, Both, Master};
 
+const DEFAULT_ROUTE: Edit<'_> = Both("MORE", "virtual_routes {%default via 10.0.0.254%}");
+const INSIDE: Edit<'_> = Both(
+    "virtual_server",
+    "vrrp_instance lan {%interface eth1%virtual_router_id 52%priority PRIORITY%virtual_ipaddress {%10.1.0.254/24%}%\
+     }%virtual_server",
+);
+const GROUP: Edit<'_> = Both("virtual_server", "vrrp_sync_group both {%group {%web%lan%}%}%virtual_server");
+
 /// Each lint, with edits that cause it and no other lint of the group. An empty code stands for none.
 const CASES: &[(&str, &[Edit<'_>])] = &[
     ("", &[]),
@@ -76,10 +84,9 @@ const CASES: &[(&str, &[Edit<'_>])] = &[
         &[Master("/24", "/24 dev eth1"), Backup("eth0", "eth1"), Backup("/24", "/24 dev eth0")],
     ),
     ("", &[Master("/24", "/24 dev eth1"), Backup("eth0", "eth1"), Backup("/24", "/24 dev eth2")]),
-    ("loopback-interface", &[Both("/24", "/24 dev lo")]),
-    ("loopback-interface", &[Both("eth0", "lo"), Both(UNICAST, "")]),
+    ("subnet-on-loopback", &[Both("/24", "/24 dev lo")]),
     ("", &[Both("/24", "/32 dev lo")]),
-    ("misspelled-process", &[Both("varnishd", "ngnix"), Both("MORE", "track_process {%cache%}")]),
+    ("check-cannot-pass", &[Both("varnishd", "ngnix"), Both("MORE", "track_process {%cache%}")]),
     ("no-accept-with-service", &[Both("MORE", "no_accept")]),
     (
         "no-accept-with-service",
@@ -91,8 +98,6 @@ const CASES: &[(&str, &[Edit<'_>])] = &[
     ),
     ("", &[Both("MORE", "no_accept"), Both("haproxy", "bird"), Both("10.0.0.100 80", "fwmark 1")]),
     ("no-usable-real-server", &[Both("weight 1", "weight 0")]),
-    ("no-usable-real-server", &[Both("lb_algo rr", "lb_algo rr%quorum 3")]),
-    ("", &[Both("lb_algo rr", "lb_algo rr%quorum 2")]),
     ("nopreempt-with-weight", &[Backup("weight -60", ""), Backup("MORE", "nopreempt")]),
     ("slow-failover", &[Both("MORE", "advert_int 100")]),
     ("slow-failover", &[Both("MORE", "preempt_delay 900")]),
@@ -105,7 +110,25 @@ const CASES: &[(&str, &[Edit<'_>])] = &[
     ("weight-too-small", &[Both("%proxy%", "%proxy weight -20%gateway%")]),
     ("", &[Both("%proxy%", "%proxy%gateway weight -20%")]),
     ("wrong-protocol", &[Both("protocol TCP", "protocol UDP")]),
-    ("wrong-protocol", &[Both("HTTP_GET", "SSL_GET")]),
+    ("wrong-protocol", &[Both("HTTP_GET", "SSL_GET"), Both("TCP_CHECK {", "SSL_GET {%url {%path /%}")]),
+    ("check-cannot-pass", &[Both(COMMAND, "killall -0 haproxy"), Both("interval 2", "user nobody")]),
+    ("", &[Both("interval 2", "user nobody")]),
+    ("check-reversed", &[Both("varnishd", "varnishd%quorum_max 0"), Both("MORE", "track_process {%cache%}")]),
+    ("", &[Both("varnishd", "restore%quorum_max 0"), Both("MORE", "track_process {%cache%}")]),
+    ("check-too-slow", &[Both("varnishd", "varnishd%delay 500"), Both("MORE", "track_process {%cache%}")]),
+    ("check-of-other-host", &[Both("TCP_CHECK {", "TCP_CHECK {%connect_ip 10.0.0.100")]),
+    ("check-cannot-pass", &[Both(COMMAND, "/bin/false")]),
+    ("peers-one-sided", &[Backup("unicast_peer {%OTHER%}", "unicast_fault_no_peer")]),
+    ("ttl-rejected", &[Backup("%OTHER%", "%OTHER max_ttl 64%")]),
+    ("", &[Backup("%OTHER%", "%OTHER max_ttl 64%"), Master("MORE", "unicast_ttl 64")]),
+    ("", &[Backup("%OTHER%", "%OTHER max_ttl 254%"), Both("/24", "/32")]),
+    ("vip-in-use", &[Both("unicast_src_ip SELF%", ""), Master("%OTHER%", "%10.0.0.100%")]),
+    (
+        "gateway-splits",
+        &[DEFAULT_ROUTE, INSIDE, Both("haproxy", "bird"), Both("eth1", "eth1%track_script {%proxy%}")],
+    ),
+    ("", &[DEFAULT_ROUTE, INSIDE, Both("eth1", "eth1%track_script {%proxy%}")]),
+    ("", &[DEFAULT_ROUTE, INSIDE, GROUP, Both("haproxy", "bird"), Both("weight -60", "")]),
     ("", &[Backup("lb_kind NAT%", ""), Backup("TCP_CHECK {%}%}%", "TCP_CHECK {%}%}%lb_kind NAT%")]),
 ];
 
@@ -118,7 +141,7 @@ const COMMANDS: &[(&str, &[&str])] = &[
             "curl -f user:secret@10.0.0.100:8080/health",
             "curl --resolve example.org:443:10.0.0.100 https://example.org/",
             "timeout 1 nc -z 10.0.0.100 80",
-            "ping -c 1 10.0.0.100",
+            "/bin/sh -c 'ping -c 1 10.0.0.100 && pidof haproxy && nc -z 127.0.0.1 80'",
             "dig @10.0.0.100 example.org",
             "mysqladmin -h10.0.0.100 ping",
             "pg_isready --host=10.0.0.100",
@@ -138,10 +161,12 @@ const COMMANDS: &[(&str, &[&str])] = &[
             "/bin/sh -c 'pidof haproxy || echo down >/dev/null 2>&1'",
             "/bin/sh -c 'pgrep haproxy | wc -l'",
             "/bin/sh -c 'ps aux | grep haproxy'",
+            "/bin/sh -c 'pgrep -f haproxy >/dev/null || exit 1'",
+            "systemctl is-enabled haproxy",
         ],
     ),
     ("check-stops-service", &["/usr/bin/killall haproxy", "/bin/sh -c 'pkill -x haproxy'"]),
-    ("misspelled-process", &["killall -0 haprxy", "systemctl is-active --quiet ngnix.service"]),
+    ("check-cannot-pass", &["killall -0 haprxy", "systemctl is-active --quiet ngnix.service"]),
     ("wrong-protocol", &["curl -f https://127.0.0.1:80/", "curl -f http://localhost:443/"]),
     (
         "",
@@ -150,7 +175,9 @@ const COMMANDS: &[(&str, &[&str])] = &[
             "curl -f http://10.0.0.1000/ http://127.0.0.1/?vip=10.0.0.100",
             "curl --resolve 10.0.0.100:80:127.0.0.1 http://10.0.0.100/",
             "dig -x 10.0.0.100 @127.0.0.1",
-            "ping -I 10.0.0.100 10.0.0.254",
+            "/bin/sh -c 'ping -I 10.0.0.100 10.0.0.254 && nc -z 127.0.0.1 80'",
+            "/bin/sh -c 'pgrep -f [h]aproxy || exit 1'",
+            "pgrep -f haproxy",
             "/etc/check_apiserver.sh 10.0.0.100 6443",
             "/bin/sh -c 'if ip address | grep -q 10.0.0.100; then curl -f http://10.0.0.100/; fi'",
             "/bin/sh -c 'curl -f http://127.0.0.1/ || curl -f http://10.0.0.100/'",
