@@ -21,6 +21,7 @@ use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::index::Index;
 use super::instances::{Instances, Recipient, Removed};
+use super::leftover_search::LeftoverSearch;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
 use super::problems::Impairments;
@@ -35,8 +36,8 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
-    InstanceId, InterfaceAddress, NoticeKind, Peer, ResumeState, Slot, State, StepDown, SwitchoverRole,
-    fast_handover,
+    InstanceId, InterfaceAddress, NoticeKind, Peer, Reason, ResumeState, Slot, State, StepDown,
+    SwitchoverRole, fast_handover,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -48,6 +49,7 @@ pub(super) struct Elections {
     instances: Instances,
     groups: SyncGroups,
     pacing: Pacing,
+    leftover_search: LeftoverSearch,
     call_spacing: CallSpacing,
     foreign_routers: ForeignRouters,
     impairments: Impairments,
@@ -80,6 +82,10 @@ impl Elections {
 
     pub(super) fn pacing_mut(&mut self) -> &mut Pacing {
         &mut self.pacing
+    }
+
+    pub(super) fn leftover_search(&self) -> &LeftoverSearch {
+        &self.leftover_search
     }
 
     pub(super) fn impairments(&self) -> &Impairments {
@@ -124,6 +130,11 @@ impl Elections {
             self.attach_cause(slot, cx);
             if after.0 == State::Master {
                 cx.operator.admin_mut().end_hold(id);
+            }
+            if after.0 != State::Master {
+                self.leftover_search.end(id);
+            } else if before.0 != State::Master {
+                self.search_if_master_fell_silent(slot, cx.now);
             }
             // After a priority 0 advert, there is no other master yet.
             let has_yielded = (before.1, after.0) == (State::Master, State::Backup)
@@ -327,6 +338,30 @@ impl Elections {
             self.run_election(member, cx, Election::claim);
         }
         self.notify_group(slot, cx.out);
+    }
+
+    /// Starts the search for leftover VIPs if the instance, which has just become MASTER, replaces a silent master. The
+    /// other members of its sync group follow it, and their reason does not show the silence.
+    fn search_if_master_fell_silent(&mut self, slot: Slot, now: Instant) {
+        let instance = &self.instances[slot];
+        let is_searching = instance.leftover_probes_sent().is_some();
+        if matches!(instance.election().reason(), Reason::MasterDown(_, Some(_))) && !is_searching {
+            self.leftover_search.begin(now, &self.groups.unit(slot), &mut self.instances);
+        }
+    }
+
+    /// Sends the next probe for a VIP that a silent master may have left behind, if one is due.
+    pub(super) fn probe_for_leftover(&mut self, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let Some(slot) = self.leftover_search.take_turn(now, &self.instances) else { return };
+        let candidate = self.instances[slot].take_leftover_candidate();
+        if self.instances[slot].leftover_probes_sent().is_none() {
+            self.leftover_search.end(self.instances.id(slot));
+        }
+
+        let Some(vip) = candidate else { return };
+        let Some(probe) = claims::probe(&vip, cx.host.interfaces(), cx.index) else { return };
+        self.run_instance(slot, cx, |instance, out| instance.probe_for_leftover(now, &vip, probe, out));
     }
 
     /// Sends the announcements that the rate limit has postponed until now.
@@ -852,6 +887,7 @@ impl Elections {
                 self.drains.cancel(id, cx.out);
 
                 self.impairments.remove(id);
+                self.leftover_search.end(id);
                 self.causes.remove(id);
                 self.instances.release_socket(listen, cx.out);
             }

@@ -361,6 +361,7 @@ impl Engine {
             self.host.deadline(),
             self.tracking.deadline(),
             self.elections.pacing_mut().deadline(),
+            self.elections.leftover_search().deadline(),
             self.is_reloading().then_some(now),
             self.elections.drains().deadline(),
             self.operator.deadline(),
@@ -386,6 +387,7 @@ impl Engine {
         // This follows the instance timers, so that a stalled master has noticed its stall and does not
         // announce.
         self.elections.send_paced_announcements(now, out);
+        self.with_elections(now, out, Elections::probe_for_leftover);
         self.with_elections(now, out, Elections::run_drain_timers);
         for _ in 0..CheckQueue::BATCH {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };

@@ -23,6 +23,7 @@ mod host;
 mod index;
 mod instance_ref;
 mod instances;
+mod leftover_search;
 mod operator;
 mod own_interfaces;
 mod pacing;

@@ -280,8 +280,9 @@ impl Code {
                 "duplicate_address",
                 Critical,
                 "Duplicate address",
-                "If the other host is a peer, run `vrrpd doctor` on both. Otherwise find it by its MAC address, and \
-                 remove the VIP from it.",
+                "Find the other host by its MAC address. If it is a peer whose daemon was killed, start the daemon, which \
+                 removes the leftover VIPs. If the daemon is running there, run `vrrpd doctor` on both nodes. Otherwise \
+                 remove the VIP from that host.",
             ),
             Self::VridMismatch => (
                 "vrid_mismatch",

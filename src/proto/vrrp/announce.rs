@@ -16,6 +16,8 @@ use super::vips::{Vips, push_announcements};
 const YIELD_TIME: Duration = Duration::from_millis(50);
 /// Lower-priority adverts are a flood if they are less than this and less than half an advert interval apart.
 const FLOOD_GAP: Duration = Duration::from_millis(150);
+/// The period over which switches count a port's ARP packets.
+const RATE_LIMIT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -122,6 +124,13 @@ impl Bursts {
     /// Whether the VIPs were added less than `garp_master_delay` ago.
     pub(super) fn is_second_pending(&self) -> bool {
         self.second.is_some()
+    }
+
+    /// Whether `now` is within a switch's rate limit period of the first or the second burst.
+    pub(super) fn is_near_takeover_burst(&self, now: Instant, schedule: &AnnounceSchedule) -> bool {
+        let Some(first) = self.first else { return false };
+        let is_near = |burst: Instant| burst <= now + RATE_LIMIT_PERIOD && now <= burst + RATE_LIMIT_PERIOD;
+        is_near(first) || is_near(first + schedule.delay)
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.

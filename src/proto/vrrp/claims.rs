@@ -4,13 +4,15 @@
 //! that answer each other make clients alternate between them. The master probes for the VIP instead, and announces the
 //! VIPs once that host no longer has them. A claim that lasts is reported as a conflict.
 
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{IfName, Instant, MacAddr};
 
-use super::action::Action;
+use super::action::{Action, Announcement};
 use super::announce::Bursts;
 use super::announce_limit::AnnounceLimit;
 use super::claim_state::ClaimState;
@@ -28,6 +30,8 @@ use crate::packet::neighbour::ProbeMark;
 
 /// The time without claims after which another host no longer has the VIP. The reply to one probe may be lost.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
+/// How often the search for leftover VIPs probes for each. One probe or its reply may be lost.
+const LEFTOVER_PROBES_PER_VIP: usize = 2;
 
 /// A master's probes, and its announcements after the claims of other hosts.
 #[derive(Debug, Default)]
@@ -38,6 +42,8 @@ pub(super) struct Claims {
     /// Rate limit for answering probes. It is separate, so that a host that keeps probing cannot delay the others.
     probe_answers: AnnounceLimit,
     sporadic_claims: SporadicClaims,
+    /// The progress of the search for VIPs that a silent master has left behind, or `None` without a search.
+    leftover_probes_sent: Option<usize>,
 }
 
 /// Counts the claims of a host that answers no probe, and is therefore seen too rarely to confirm a conflict.
@@ -96,7 +102,21 @@ impl Claims {
             Evidence::Announcement => Claimant::Announcer,
             Evidence::Use => Claimant::Host,
         };
+        if seen.evidence == Evidence::VirtualMacReply {
+            self.reclaim_virtual_mac(seen.claim.address, cx);
+        }
         self.receive_claim(interface, seen, claimant, monitor, cx);
+    }
+
+    /// Announces a leftover IPv6 VIP, because the reply to the probe has made the switches send the clients to a host
+    /// without a daemon. An IPv4 VMAC would reply to the announcement too.
+    fn reclaim_virtual_mac(&self, address: IpAddr, cx: &mut Context<'_>) {
+        if address.is_ipv6()
+            && self.state.suspicion().is_some_and(Suspicion::concerns_leftover)
+            && let Some(vip) = Vips::of(cx.election).monitored().iter().find(|vip| vip.address == address)
+        {
+            cx.out.push(Action::Announce { addresses: Arc::new([*vip]), repeat: 1 });
+        }
     }
 
     /// Announces the VIPs when another host sends an ordinary probe for one. A peer with vrrpd 0.9.0 sends that probe
@@ -266,6 +286,47 @@ impl Claims {
     }
 }
 
+/// The search for VIPs that a silent master has left behind. A reply to its probes is handled like any other claim.
+impl Claims {
+    pub(super) fn begin_leftover_search(&mut self) {
+        self.leftover_probes_sent = Some(0);
+    }
+
+    pub(super) fn leftover_probes_sent(&self) -> Option<usize> {
+        self.leftover_probes_sent
+    }
+
+    pub(super) fn has_suspicion(&self, now: Instant) -> bool {
+        self.state.suspicion().is_some_and(|suspicion| now <= suspicion.expires_at())
+    }
+
+    /// Returns the next one of `vips` to probe for. The search ends with the last probe.
+    pub(super) fn take_leftover_candidate(&mut self, vips: &[Announcement]) -> Option<Announcement> {
+        let sent = self.leftover_probes_sent.take()?;
+        if sent + 1 < vips.len() * LEFTOVER_PROBES_PER_VIP {
+            self.leftover_probes_sent = Some(sent + 1);
+        }
+        vips.get(sent.checked_rem(vips.len())?).copied()
+    }
+
+    pub(super) fn probe_for_leftover(
+        &mut self,
+        vip: &Announcement,
+        probe: AddressProbe,
+        cx: &mut Context<'_>,
+    ) {
+        if !cx.settings().has_vmac() {
+            return cx.out.push(Action::Probe(probe));
+        }
+
+        // A reply from the virtual MAC address is accepted only during a suspicion.
+        let conflict = Conflict::Claimed(vip.address, vip.mac, Claimant::VirtualRouter);
+        let timing = Timing::of_claims(cx.settings().advert_interval.duration());
+        self.state.suspect(Suspicion::of_leftover(cx.now, conflict, timing));
+        cx.out.push(Action::Probe(AddressProbe { mark: Some(ProbeMark::Held), ..probe }));
+    }
+}
+
 /// Timers, and events of the instance.
 impl Claims {
     /// Returns when to call [`Self::probe_if_due`].
@@ -326,6 +387,7 @@ impl Claims {
 
     /// Ends the probes of an instance that is leaving MASTER.
     pub(super) fn stop_probing(&mut self) {
+        self.leftover_probes_sent = None;
         self.state.end_suspicion();
     }
 }

@@ -222,6 +222,55 @@ impl Instance {
     }
 }
 
+/// The search for VIPs that a silent master has left behind. The engine decides when an instance probes.
+impl Instance {
+    pub(crate) fn begin_leftover_search(&mut self) {
+        self.claims.begin_leftover_search();
+    }
+
+    /// Returns the number of probes that the search has sent so far, or `None` if the instance is not searching.
+    pub(crate) fn leftover_probes_sent(&self) -> Option<usize> {
+        self.claims.leftover_probes_sent().filter(|_| self.is_master())
+    }
+
+    /// Whether the search can continue now. It waits for withheld VIPs, and for the end of a conflict.
+    pub(crate) fn may_probe_for_leftover(&self, now: Instant) -> bool {
+        self.leftover_probes_sent().is_some()
+            && self.election.reported_state() == State::Master
+            && self.election.is_advertising()
+            && !self.election.is_silent(now)
+            && !self.suspects_other_holder(now)
+    }
+
+    /// Whether a recent packet suggests that another host has a VIP of this master.
+    pub(crate) fn suspects_other_holder(&self, now: Instant) -> bool {
+        self.is_master()
+            && (self.claims.has_suspicion(now)
+                || self.monitor.conflicts().suspects(now, Conflict::shows_holder))
+    }
+
+    /// Whether a packet sent now would share a second with the announcements that follow a takeover.
+    pub(crate) fn is_near_takeover_burst(&self, now: Instant) -> bool {
+        self.is_master() && self.bursts.is_near_takeover_burst(now, &self.settings().announce)
+    }
+
+    /// Returns the next VIP to probe for, and advances the search.
+    pub(crate) fn take_leftover_candidate(&mut self) -> Option<Announcement> {
+        self.claims.take_leftover_candidate(Vips::of(&self.election).monitored())
+    }
+
+    pub(crate) fn probe_for_leftover(
+        &mut self,
+        now: Instant,
+        vip: &Announcement,
+        probe: AddressProbe,
+        out: &mut Vec<Action>,
+    ) {
+        let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
+        self.claims.probe_for_leftover(vip, probe, cx);
+    }
+}
+
 /// Events.
 impl Instance {
     /// Calls `act` on the election, and turns its effects into actions.

@@ -22,6 +22,8 @@ pub(super) struct Suspicion {
     /// The conflict to report if the signs last, or `None` while the other host's MAC address is unknown.
     conflict: Option<Conflict>,
     is_reported: bool,
+    /// Whether the suspicion began with a probe for a VIP that a silent master may have left behind.
+    concerns_leftover: bool,
     probe: Option<ScheduledProbe>,
 }
 
@@ -33,7 +35,24 @@ struct ScheduledProbe {
 
 impl Suspicion {
     pub(super) fn new(now: Instant, conflict: Option<Conflict>, timing: Timing) -> Self {
-        Self { since: now, last_sign: now, timing, conflict, is_reported: false, probe: None }
+        Self {
+            since: now,
+            last_sign: now,
+            timing,
+            conflict,
+            is_reported: false,
+            concerns_leftover: false,
+            probe: None,
+        }
+    }
+
+    /// Creates the suspicion that a silent master has left a VIP behind.
+    pub(super) fn of_leftover(now: Instant, conflict: Conflict, timing: Timing) -> Self {
+        Self { concerns_leftover: true, ..Self::new(now, Some(conflict), timing) }
+    }
+
+    pub(super) fn concerns_leftover(&self) -> bool {
+        self.concerns_leftover
     }
 
     pub(super) fn since(&self) -> Instant {

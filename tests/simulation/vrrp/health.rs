@@ -507,3 +507,15 @@ fn a_failing_role_check_is_a_problem_only_on_a_master_without_any_role() {
     let in_fault = lan.hosts()[0].engine().unwrap().view().snapshot().instances[0].state;
     assert_eq!(in_fault, State::Fault);
 }
+
+#[test]
+fn the_vip_of_a_killed_daemon_is_reported_until_that_daemon_is_back() {
+    for (lines, expected) in [("", "critical duplicate_address VI"), ("use_vmac", "critical split_brain VI")]
+    {
+        let mut lan = pair("", lines);
+        lan.kill_daemon(0).unwrap();
+        assert_reports(&mut lan, 1, expected);
+        lan.respawn_worker(0).unwrap();
+        assert_clears(&mut lan, DETECTION);
+    }
+}

@@ -24,6 +24,7 @@ mod history;
 mod identity;
 mod lease_order;
 mod leases;
+mod leftover_vips;
 mod preemption;
 mod rejected;
 mod scaling;

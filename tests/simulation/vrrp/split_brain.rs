@@ -188,10 +188,6 @@ fn fail_over_and_back(lan: &mut Lan<Raised>, way: u64, [usual, demoted]: &[Model
     let time = secs(5) + lan.random.up_to(secs(2));
     lan.run_for(time);
     assert!(holders(lan).contains(&1), "way {way}");
-    if way == 3 {
-        // The kernel of a paused daemon keeps the VIP, which a probe may rightly reveal.
-        lan.observer.0.retain(|conflict| !matches!(conflict, Conflict::Claimed(..)));
-    }
     match way {
         0 | 1 => lan.start(0),
         2 => lan.set_link(0, &eth0, true),
@@ -203,6 +199,11 @@ fn fail_over_and_back(lan: &mut Lan<Raised>, way: u64, [usual, demoted]: &[Model
     let time = secs(5) + lan.random.up_to(secs(2));
     lan.run_for(time);
     assert_eq!(holders(lan), [0], "way {way}");
+    if way == 3 {
+        // The kernel of a paused daemon keeps the VIP, which a probe rightly reveals. The report can come as late as
+        // the first announcement after the pause.
+        lan.observer.0.retain(|conflict| !matches!(conflict, Conflict::Claimed(..)));
+    }
 }
 
 #[test]

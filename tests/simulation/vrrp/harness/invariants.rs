@@ -91,6 +91,8 @@ pub(crate) struct Step<'a> {
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// How long after a master has answered a competing advert it may answer further ones without gratuitous ARP.
 const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
+/// A new master probes twice for each VIP, once a second.
+const LEFTOVER_SEARCH_PER_VIP: Duration = Duration::from_secs(2);
 /// The 5 s for which a conflict outlasts its last advert, plus the 2 s for which unanswered probes continue.
 const PROBE_PERIOD: Duration = Duration::from_secs(7);
 /// How long a master keeps probing for a host that has claimed a VIP repeatedly, but answers no probe.
@@ -324,9 +326,13 @@ impl Record {
             }
             Cause::NeighborMessage => Duration::ZERO,
             _ if was_due_in_pause || probes_silent_host => Duration::ZERO,
+            // The former master may have left its VIPs behind.
+            _ if !is_master && step.after == Some(State::Master) => Duration::ZERO,
             _ => return,
         };
-        self.may_probe_until = self.may_probe_until.max(step.now + conflict_timeout + PROBE_PERIOD);
+        // The search for leftover VIPs continues after a conflict.
+        let search = LEFTOVER_SEARCH_PER_VIP * step.conf.virtual_addresses().len() as u32;
+        self.may_probe_until = self.may_probe_until.max(step.now + conflict_timeout + PROBE_PERIOD + search);
     }
 
     fn check_pace(&self, step: &Step<'_>, actions: &[ActionKind]) -> CheckResult {

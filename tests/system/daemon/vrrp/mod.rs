@@ -5,6 +5,7 @@ mod conflicts;
 mod failover;
 mod fast_handover;
 mod floods;
+mod leftover_vips;
 mod packets;
 mod preemption;
 mod priority_zero;
