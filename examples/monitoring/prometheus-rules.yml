@@ -115,12 +115,12 @@ groups:
   - name: vrrpd-warnings
     rules:
       # The range bridges the gaps of a problem that comes and goes, such as process_restarting.
-      # The outages are left to the critical rules above.
+      # The outages are left to the critical rules above, and flapping to VrrpFlapping.
       - alert: VrrpProblem
         expr: |
           max without (severity) (
             max_over_time(vrrpd_problem{
-              code!~"maintenance|no_standby|switchover_hold|no_master|master_failing|client_probe_failed"
+              code!~"maintenance|no_standby|switchover_hold|no_master|master_failing|client_probe_failed|flapping"
             }[2m])
             or vrrpd_problem{code=~"no_master|client_probe_failed", severity="warning"}
           )

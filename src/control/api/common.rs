@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::CommandInfo;
+use vrrpd_proto::vrrp::Reason;
 
 use super::states::HistoryState;
 
@@ -84,6 +85,9 @@ pub struct Change {
     /// Whether the change happened before the daemon was last started, or before a reload recreated the instance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub earlier_run: bool,
+    /// The typed form of an instance's `reason`. Only the daemon has it.
+    #[serde(skip)]
+    pub(crate) election: Option<Reason>,
     /// `detail` for trusted clients, where it differs.
     #[serde(skip)]
     pub(crate) full_detail: Option<Secret>,

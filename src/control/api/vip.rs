@@ -31,6 +31,9 @@ pub struct VipStatus {
     /// The latest time in which a client probe was failing, once that has ended. Omitted if none is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_outage: Option<Box<EndedOutage>>,
+    /// Whether another node reports that the instance is flapping there.
+    #[serde(skip)]
+    pub(crate) is_peer_flapping: bool,
     /// What the verdict adds to this node's list of problems.
     #[serde(skip)]
     pub(crate) problems: Vec<VerdictProblem>,

@@ -106,6 +106,9 @@ pub struct InstanceReport {
     /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub acts_on_master: bool,
+    /// Whether the instance keeps becoming MASTER, and this node knows that no command or restart is the cause.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub flapping: bool,
     /// Set if no adverts arrive for the instance, although they do for another member of its sync group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_link: Option<SilentLink>,

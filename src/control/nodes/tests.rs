@@ -41,6 +41,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
     let instances = settings.instances.iter().map(|one| InstanceReport {
         probe_outage: None,
         acts_on_master: false,
+        flapping: false,
         client_probe: words.iter().find_map(|word| {
             let state = word.strip_prefix("+probe_")?.to_owned().into();
             Some(ClientProbeReport {

@@ -72,6 +72,7 @@ struct VerdictBuilder<'a> {
 
 impl<'a> VerdictBuilder<'a> {
     fn new(topology: &'a Topology<'a>, router: &'a VirtualRouter<'a>) -> Self {
+        let is_remote = |member: &Member<'_>| !topology.cluster().is_local(member.node);
         let status = VipStatus {
             name: router.name().to_owned(),
             verdict: VipVerdict::Unknown,
@@ -82,6 +83,7 @@ impl<'a> VerdictBuilder<'a> {
             verification: Verification::Unverified,
             observer: None,
             last_outage: last_outage(topology.cluster(), router).map(Box::new),
+            is_peer_flapping: router.members().filter(is_remote).any(|member| member.report.flapping),
             problems: Vec::new(),
         };
         Self { topology, cluster: topology.cluster(), router, status, findings: Vec::new() }

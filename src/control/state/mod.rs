@@ -3,6 +3,7 @@
 mod cache;
 mod description;
 mod earlier_runs;
+mod flapping;
 mod history;
 mod history_owners;
 mod identity;

@@ -15,6 +15,7 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
+use super::flapping::Flapping;
 use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
@@ -119,6 +120,7 @@ pub(crate) fn node_report<'a>(
     let failures = Failures::new(cache, now);
     let server_failures = ServerFailures::new(cache);
     let roles = RoleFailures::new(cache);
+    let flapping = Flapping::of(cache, now).certain_instances();
 
     let mut reports = Vec::new();
     for (described, status) in instances {
@@ -161,6 +163,7 @@ pub(crate) fn node_report<'a>(
             client_probe: client_probe(described, status, cache.clock()),
             probe_outage: probe_outage(status, cache.clock()),
             acts_on_master: described.acts_on_master,
+            flapping: flapping.contains(name),
             silent_link: silent_link(described, status),
         });
     }

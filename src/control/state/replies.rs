@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use chrono::Utc;
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
 use vrrpd_proto::health::{self, Severity};
@@ -12,6 +13,7 @@ use vrrpd_proto::vrrp::State;
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
+use super::flapping::Flapping;
 use super::history::MAX_CHANGES;
 use super::monitors;
 use super::node_report::node_report;
@@ -207,6 +209,7 @@ impl StateCache {
             graded.push(shown);
         }
         graded.extend(self.verdict_problems(vips, &graded));
+        graded.extend(Flapping::of(self, Utc::now()).problems(vips));
         Health::new(graded)
     }
 

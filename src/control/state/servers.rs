@@ -155,6 +155,7 @@ pub(crate) fn server_change(transition: &ServerTransition, clock: WallClock) -> 
         detail: transition.detail.to_string(),
         cause: None,
         earlier_run: false,
+        election: None,
         full_detail: transition.detail.full(),
         full_cause: None,
     }

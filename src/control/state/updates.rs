@@ -54,6 +54,7 @@ impl InstanceTransition {
             detail: self.reason.to_string(),
             cause: self.cause.as_deref().map(str::to_owned),
             earlier_run: self.earlier_run.is_some(),
+            election: Some(self.reason),
             full_detail: None,
             full_cause: self.cause.as_ref().and_then(Redacted::full),
         }

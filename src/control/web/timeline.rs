@@ -156,6 +156,7 @@ mod tests {
             reason: "fault".to_owned(),
             detail: format!("<{hours_ago}>"),
             cause: None,
+            election: None,
             full_detail: None,
             full_cause: None,
             earlier_run: false,

@@ -77,6 +77,7 @@ pub enum Code {
     MetricsUnavailable,
     MailFailed,
     DefaultRouteLost,
+    Flapping,
 }
 
 /// The fixed properties of a [`Code`].
@@ -99,6 +100,7 @@ impl Code {
         Self::TrackFileFailed,
         Self::TrackProcessFailed,
         Self::BfdDown,
+        Self::Flapping,
         Self::SplitBrain,
         Self::AdvertsBlocked,
         Self::AdvertSendFailed,
@@ -254,6 +256,13 @@ impl Code {
                 Warning,
                 "BFD session down",
                 "Check the path to the BFD neighbor, and that both sides have the same BFD settings.",
+            ),
+            Self::Flapping => (
+                "flapping",
+                Warning,
+                "VIP keeps moving",
+                "Run `vrrpd why` on each node to see the cause of each move, and repair it. If a check fails only briefly, \
+                 raise its `fall` and `rise`. The warning ends at most 15 minutes after the last move.",
             ),
             Self::SplitBrain => (
                 "split_brain",

@@ -7,6 +7,7 @@ mod alerts;
 mod client_probes;
 mod commands;
 mod drift;
+mod flapping;
 mod listeners;
 mod outages;
 mod polling;

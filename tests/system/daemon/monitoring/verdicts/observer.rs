@@ -35,6 +35,17 @@ pub(super) struct Sample {
 }
 
 impl Sample {
+    /// Raises the verdict of each node to OK if its only problem is `flapping`.
+    pub(super) fn excuse_flapping(&mut self) {
+        for report in self.reports.values_mut() {
+            let problems = report["health"]["problems"].as_array();
+            if problems.is_some_and(|all| !all.is_empty() && all.iter().all(|one| one["code"] == "flapping"))
+            {
+                report["health"]["verdict"] = "ok".into();
+            }
+        }
+    }
+
     pub(super) fn has_same_holders(&self, other: &Self) -> bool {
         self.vips.iter().zip(&other.vips).all(|(own, other)| own.holders == other.holders)
     }

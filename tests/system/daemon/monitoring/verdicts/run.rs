@@ -26,6 +26,8 @@ pub(super) const VERDICT_DEADLINE: Duration = Duration::from_secs(15);
 /// The deadline after a change of master, whose first failures a client probe ignores.
 pub(super) const NEW_MASTER_DEADLINE: Duration = Duration::from_secs(45);
 const HOLD_TIME: Duration = Duration::from_secs(2);
+/// The number of unplanned moves after which a node reports flapping. Each fault and each repair can cause one.
+const FLAPPING_MOVES: usize = 3;
 
 #[test]
 fn verdicts_and_alerts_agree_with_a_client() {
@@ -74,6 +76,7 @@ fn baseline() -> Option<PathBuf> {
 fn run(layout: &Layout, episodes: &[Episode]) -> (Vec<Option<Mistake>>, bool) {
     let mut site = Site::new(layout, &baseline().unwrap_or_else(|| env!("CARGO_BIN_EXE_vrrpd").into()));
     let (mut mistakes, mut recording) = (Vec::new(), Recording::default());
+    let mut fault_steps = 0;
     for episode in [START].iter().chain(episodes) {
         let master = site.observer().vips()[0].holders.first().copied().unwrap_or(1);
         for (action, target) in episode.steps {
@@ -81,7 +84,9 @@ fn run(layout: &Layout, episodes: &[Episode]) -> (Vec<Option<Mistake>>, bool) {
             let name = format!("{}: {action:?} {nodes:?}", episode.name);
             let mut samples = sample_during(&mut site, *action, &nodes);
             let failure = site.take_failed_command().map(|output| (Mistake::FalseAlarm, output));
-            let mut mistake = settle(layout, &site, &mut samples).or(failure);
+            fault_steps += usize::from(!episode.is_routine);
+            let may_flap = fault_steps >= FLAPPING_MOVES;
+            let mut mistake = settle(layout, &site, may_flap, &mut samples).or(failure);
             if episode.is_routine {
                 mistake = mistake.or_else(|| needless_alarm(&samples));
             }
@@ -119,11 +124,19 @@ fn sample_during(site: &mut Site<'_>, action: Action, nodes: &[usize]) -> Vec<Sa
 }
 
 /// Adds samples until the facts have settled and the reports are right. Returns a mistake that outlasts the deadline.
-fn settle(layout: &Layout, site: &Site<'_>, samples: &mut Vec<Sample>) -> Option<(Mistake, String)> {
+fn settle(
+    layout: &Layout,
+    site: &Site<'_>,
+    may_flap: bool,
+    samples: &mut Vec<Sample>,
+) -> Option<(Mistake, String)> {
     let (observer, started_at) = (site.observer(), Instant::now());
     let (mut changed_at, mut wrong_at) = (started_at, started_at);
     loop {
-        let (now, sample) = (Instant::now(), observer.sample());
+        let (now, mut sample) = (Instant::now(), observer.sample());
+        if may_flap {
+            sample.excuse_flapping();
+        }
         if samples.last().is_some_and(|last| last.vips != sample.vips) {
             assert!(now - started_at < SETTLE_TIMEOUT, "{layout} does not settle: {}", describe(&sample));
             changed_at = now;
