@@ -63,7 +63,7 @@ groups:
           severity: critical
         annotations:
           summary: "Split brain: several nodes hold the VIP {{ $labels.address }} (VRID {{ $labels.vrid }})"
-          description: "Run `vrrpd doctor` on each node, and allow VRRP (IP protocol 112) in both directions."
+          description: "Run `vrrpd doctor` on each node, and allow VRRP (IP protocol 112, or 51 with `auth_type AH`) in both directions."
 
       # A failing `client_probe` gives this verdict too.
       # The second part covers a service in a crash loop, whose brief recoveries would reset the alert.

@@ -279,3 +279,24 @@ fn an_unrelated_failure_does_not_replace_the_remedy_for_a_split_brain() {
         assert_eq!(text.matches(part).count(), 1, "{part}:\n{text}");
     }
 }
+
+#[test]
+fn the_remedies_name_the_protocol_of_the_adverts() {
+    for (auth_type, expected, wrong) in
+        [("PASS", "protocol 112", "AH"), ("AH", "protocol 51", "protocol 112")]
+    {
+        let configuration = WEB.replace("PASS", auth_type);
+        let mut pair = start(&configuration, &configuration);
+        pair.lan.network.firewalls.push(LB2);
+        pair.lan.run_for(FAILURE_DURATION);
+
+        for cache in [pair.cache(LB2), pair.cache_with_nodes(LB2)] {
+            let node = cache.node(None).unwrap();
+            let mut remedies: Vec<_> =
+                node.health.problems.into_iter().map(|one| one.remedy).collect();
+            remedies.extend(node.vips.into_iter().filter_map(|vip| vip.remedy));
+            let text = remedies.join(" ");
+            assert!(text.contains(expected) && !text.contains(wrong), "{text}");
+        }
+    }
+}

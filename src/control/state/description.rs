@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{
-    ClientProbeTiming, InitialState, MetricNames, Model, OwnInterface, Preemption, RoleChecks, TableAtStop,
-    Tracked, VrrpInstance,
+    Authentication, ClientProbeTiming, InitialState, MetricNames, Model, OwnInterface, Preemption,
+    RoleChecks, TableAtStop, Tracked, VrrpInstance,
 };
 use vrrpd_model::units::Family;
 
@@ -94,6 +94,8 @@ pub(crate) struct InstanceDescription {
     pub(crate) family: Family,
     pub(crate) group: Option<String>,
     pub(crate) priority: u8,
+    /// Whether adverts use IPsec AH instead of plain VRRP.
+    pub(crate) uses_ah: bool,
     pub(crate) preempt: bool,
     /// Whether the instance preempts, and has no `preempt_delay`.
     pub(crate) preempts_at_once: bool,
@@ -202,6 +204,7 @@ impl InstanceDescription {
             family: instance.family,
             group: None,
             priority: instance.priority.get(),
+            uses_ah: matches!(instance.authentication, Authentication::Ah(_)),
             preempt: instance.preemption != Preemption::Never,
             preempts_at_once: instance.preemption == Preemption::Immediate,
             acts_on_master: false,

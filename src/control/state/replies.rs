@@ -8,7 +8,7 @@ use std::sync::Arc;
 use chrono::Utc;
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
-use vrrpd_proto::health::{self, Severity};
+use vrrpd_proto::health::{self, Severity, name_advert_protocol};
 use vrrpd_proto::vrrp::State;
 
 use super::cache::StateCache;
@@ -177,6 +177,9 @@ impl StateCache {
         for (vip, (instance, _)) in vips.iter_mut().zip(instances()) {
             // Names in reports are escaped and truncated.
             vip.name.clone_from(&instance.name);
+            if let Some(remedy) = &mut vip.remedy {
+                name_advert_protocol(remedy, instance.uses_ah);
+            }
         }
         vips
     }
@@ -210,7 +213,20 @@ impl StateCache {
         }
         graded.extend(self.verdict_problems(vips, &graded));
         graded.extend(Flapping::of(self, Utc::now()).problems(vips));
+        self.name_advert_protocols(&mut graded);
         Health::new(graded)
+    }
+
+    /// Makes each remedy name the IP protocol of the affected instances, unless they use different ones.
+    fn name_advert_protocols(&self, problems: &mut [Problem]) {
+        let instances = self.description().instances.iter();
+        let with_ah: HashSet<&String> = instances.filter(|one| one.uses_ah).map(|one| &one.name).collect();
+        for problem in problems {
+            let affected_with_ah = problem.affects.iter().filter(|name| with_ah.contains(name)).count();
+            if affected_with_ah == 0 || affected_with_ah == problem.affects.len() {
+                name_advert_protocol(&mut problem.remedy, affected_with_ah > 0);
+            }
+        }
     }
 
     /// Returns what is known while the VRRP process does not respond.

@@ -269,21 +269,21 @@ impl Code {
                 Critical,
                 "Split brain",
                 "Run `vrrpd doctor` on each node to find the cause. The usual one is a firewall that drops VRRP (IP \
-                 protocol 112).",
+                 protocol 112, or 51 with `auth_type AH`).",
             ),
             Self::AdvertsBlocked => (
                 "adverts_blocked",
                 Critical,
                 "Adverts dropped by this host",
-                "Allow VRRP (IP protocol 112) in this host's firewall, and check the `rp_filter` sysctl. \
-                 `vrrpd doctor` examines both.",
+                "Allow VRRP (IP protocol 112, or 51 with `auth_type AH`) in this host's firewall, and check the \
+                 `rp_filter` sysctl. `vrrpd doctor` examines both.",
             ),
             Self::AdvertSendFailed => (
                 "advert_send_failed",
                 Critical,
                 "Cannot send adverts",
-                "Run `vrrpd doctor`. Allow outgoing VRRP (IP protocol 112) in this host's firewall, and check \
-                 the route to each `unicast_peer`.",
+                "Run `vrrpd doctor`. Allow outgoing VRRP (IP protocol 112, or 51 with `auth_type AH`) in this \
+                 host's firewall, and check the route to each `unicast_peer`.",
             ),
             Self::DuplicateAddress => (
                 "duplicate_address",

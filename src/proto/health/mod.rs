@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
+mod advert_protocol;
 mod code;
 mod failure;
 mod problem;
 
+pub use advert_protocol::name_advert_protocol;
 pub use code::{Code, Severity};
 pub use failure::Failure;
 pub use problem::{Object, ObjectKind, Problem, merge};
