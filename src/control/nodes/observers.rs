@@ -84,6 +84,16 @@ pub(crate) fn probe_remedy(kind: FailureKind, holder: &str, observer: &str) -> S
             "On {holder}, check that the firewall accepts the probe from {observer}, and that the route back works. \
              {own_fault}"
         ),
+        FailureKind::SilentDns => format!(
+            "On {holder}, check with `ss -lnu` that the DNS server is bound to the VIP. If it is bound to all addresses, its \
+             replies may have the node's own source address. Then check that the firewall accepts the probe from \
+             {observer}. {own_fault}"
+        ),
+        FailureKind::WrongSource => format!(
+            "The DNS server on {holder} replies from that node's own address instead of the VIP, so clients discard the \
+             replies. On all nodes, bind the server to the VIP instead of 0.0.0.0 or `::`, and set the sysctl \
+             `ip_nonlocal_bind` so that it also starts on a backup. For unbound, set `interface-automatic: yes` instead."
+        ),
         FailureKind::Slow => format!(
             "The service on {holder} accepts the connection, but answers late. Check its load and its backends. If it \
              is normally that slow, add a longer `timeout` to the `client_probe` line."

@@ -121,7 +121,7 @@ pub struct ClientProbeReport {
     /// The failure of the last run, without the query of its URL.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// How far the failed run has got: `local`, `silent`, `refused`, `slow` or `response`.
+    /// How far the failed run has got: `local`, `silent`, `silent_dns`, `wrong_source`, `refused`, `slow` or `response`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailureKind>,
     /// When the last run began that `master` has answered, by the reporting node's clock.

@@ -211,7 +211,10 @@ impl<'a> VerdictBuilder<'a> {
             let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
             let mut remedy = probe_remedy(kind, holder, label);
             // A wrong or late response usually comes from backends that all nodes share.
-            let may_move = matches!(kind, FailureKind::Refused | FailureKind::Silent | FailureKind::Unknown);
+            let may_move = matches!(
+                kind,
+                FailureKind::Refused | FailureKind::Silent | FailureKind::SilentDns | FailureKind::Unknown
+            );
             if may_move && backups.iter().any(ClassifiedBackup::is_healthy) {
                 let name = argument(master.unwrap_or(member).report);
                 remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");

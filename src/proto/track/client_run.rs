@@ -37,6 +37,10 @@ pub enum FailureKind {
     Slow,
     /// The server has responded, but not as expected.
     Response,
+    /// Nothing has answered a DNS query. A stateful firewall also drops a reply with the wrong source address.
+    SilentDns,
+    /// A DNS server has replied from another address than the queried one.
+    WrongSource,
     /// The observer runs another version, which reports no kind or an unknown one.
     #[default]
     #[serde(other)]

@@ -35,13 +35,13 @@ pub(super) fn open(target: &Target) -> Result<UdpSocket, ProbeError> {
 }
 
 /// Sends one DNS query and waits for its response, without a time limit.
-pub(super) async fn resolve(socket: &UdpSocket, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
+async fn resolve(socket: &UdpSocket, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let id = random_u64() as u16;
     let query = query(id, kind, name.unwrap_or_default())?;
     exchange(socket, &query, |response| evaluate(id, response)).await
 }
 
-fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
+pub(super) fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
     let mut query = id.to_be_bytes().to_vec();
     // The flags, and a count of one question and no records.
     query.extend([RECURSE, 0, 0, 1, 0, 0, 0, 0, 0, 0]);

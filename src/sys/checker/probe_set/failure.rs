@@ -1,7 +1,7 @@
 //! Why a run of probes failed, as one line for the log and `vrrpd why`.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::DnsType;
@@ -82,6 +82,8 @@ pub(in crate::checker) enum Cause {
     TextMissing { status: u16, is_truncated: bool },
     /// The deadline has passed while the probe waited for `missing`.
     Timeout { missing: &'static str, after: Duration },
+    /// The only response to a DNS query came from this address instead of the queried one.
+    WrongSource(SocketAddr),
     /// A network, protocol or local error.
     Error(ProbeError),
     /// All addresses of the probe failed, with different causes.
@@ -101,6 +103,8 @@ impl Cause {
             Self::Status(_) | Self::TextMissing { .. } | Self::Error(ProbeError::DnsResponse(_)) => {
                 FailureKind::Response
             }
+            Self::WrongSource(_) => FailureKind::WrongSource,
+            Self::Timeout { .. } if matches!(probe, Probe::Dns(_)) => FailureKind::SilentDns,
             Self::Timeout { .. } if is_connected => FailureKind::Slow,
             Self::Error(_) if is_connected => FailureKind::Response,
             Self::Error(_) if !matches!(probe, Probe::Ping(_)) => FailureKind::Refused,
@@ -113,7 +117,7 @@ impl Cause {
             Self::Error(error) => matches!(error, ProbeError::Shortage(_)),
             // The address that could not be tried might have answered.
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.is_shortage()),
-            Self::Status(_) | Self::TextMissing { .. } | Self::Timeout { .. } => false,
+            Self::Status(_) | Self::TextMissing { .. } | Self::Timeout { .. } | Self::WrongSource(_) => false,
         }
     }
 
@@ -122,7 +126,7 @@ impl Cause {
         match self {
             Self::Timeout { .. } | Self::Error(ProbeError::DnsResponse(_)) => true,
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.may_depend_on_dns_type()),
-            Self::Error(_) | Self::Status(_) | Self::TextMissing { .. } => false,
+            Self::Error(_) | Self::Status(_) | Self::TextMissing { .. } | Self::WrongSource(_) => false,
         }
     }
 
@@ -163,6 +167,7 @@ impl fmt::Display for Cause {
             Self::Timeout { missing, after } => {
                 write!(f, "timed out (no {missing} in {} s)", after.as_secs_f64())
             }
+            Self::WrongSource(source) => write!(f, "the reply has the wrong source address {source}"),
             Self::Error(error) => error.fmt(f),
             Self::PerAddress(failures) => {
                 let causes: Vec<String> =

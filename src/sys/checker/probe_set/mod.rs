@@ -8,6 +8,7 @@ mod connection;
 mod contexts;
 mod echo;
 mod failure;
+mod lookup;
 mod request;
 pub(super) mod response;
 #[cfg(test)]
@@ -18,17 +19,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
-use vrrpd_model::config::{DnsProbe, Probe};
-use vrrpd_proto::track::{Flow, FlowProtocol};
+use vrrpd_model::config::Probe;
+use vrrpd_proto::track::Flow;
 
-use self::addresses::on_endpoint;
 pub use self::closing::{Closing, PortBudget};
 pub use self::contexts::ProbeTls;
-use self::failure::Cause;
 pub use self::failure::ProbeFailure;
 use self::trace::Trace;
 use super::deadline::Deadline;
-use super::dns;
 use super::tls_cache::TlsCache;
 
 /// The probes of one `vrrp_script`, which must all succeed.
@@ -87,21 +85,11 @@ impl Entry {
         let result = match &self.probe {
             Probe::Tcp(endpoint) => connection::open(endpoint, closing, deadline, trace).await.map(drop),
             Probe::Http(http) => request::fetch(http, self.tls.as_ref(), closing, deadline, trace).await,
-            Probe::Dns(dns) => query(dns, deadline, trace).await,
+            Probe::Dns(dns) => lookup::query(dns, deadline, trace).await,
             Probe::Ping(ping) => echo::ping(ping, deadline, trace).await,
         };
         result.map_err(|cause| ProbeFailure::new(&self.probe, &cause, trace.is_connected()))
     }
-}
-
-async fn query(probe: &DnsProbe, deadline: Deadline, trace: &Trace) -> Result<(), Cause> {
-    let attempt = |target| async move {
-        let socket = dns::open(&target)?;
-        trace.record_flow(FlowProtocol::Udp, socket.local_addr().ok(), &target);
-        let result = deadline.limit(dns::resolve(&socket, probe.kind, probe.name.as_deref())).await;
-        Ok(result.ok_or(Cause::timeout("answer", deadline))??)
-    };
-    on_endpoint(&probe.endpoint, deadline, attempt).await
 }
 
 #[cfg(test)]

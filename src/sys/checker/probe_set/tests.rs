@@ -7,9 +7,10 @@ use socket2::{Domain, Socket, Type};
 use tokio::io::AsyncReadExt;
 use tokio::net::UdpSocket;
 use vrrpd_model::config::virtual_server::DnsType;
-use vrrpd_model::config::{HttpProbe, ProbeEndpoint, ProbeHost};
+use vrrpd_model::config::{DnsProbe, HttpProbe, ProbeEndpoint, ProbeHost};
 
 use super::addresses::{first_success, targets};
+use super::failure::Cause;
 use super::test_support::{endpoint, http, probe_set, run};
 use super::*;
 use crate::checker::error::ProbeError;
@@ -83,6 +84,29 @@ async fn dns_probe_of_localhost_reports_the_answer_from_either_address() {
 async fn dns_probe_of_a_silent_server_times_out() {
     let (target, _socket) = unused_port(Type::DGRAM);
     assert_eq!(run(dns(endpoint(&target)), SHORT).await, "failed: timed out (no answer in 1 s)");
+}
+
+#[tokio::test]
+async fn dns_probe_names_the_wrong_source_of_a_reply_unless_the_server_answers_too() {
+    for server_answers in [false, true] {
+        let server = UdpSocket::bind("127.0.0.2:0").await.unwrap();
+        let other = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let address = server.local_addr().unwrap();
+        let answer = async {
+            let mut packet = [0; 512];
+            let (length, from) = server.recv_from(&mut packet).await.unwrap();
+            packet[2] |= 0x80;
+            other.send_to(&packet[..length], from).await.unwrap();
+            if server_answers {
+                server.send_to(&packet[..length], from).await.unwrap();
+            }
+        };
+
+        let probe = dns(ProbeEndpoint { host: address.ip().into(), port: address.port() });
+        let failure =
+            format!("failed: the reply has the wrong source address {}", other.local_addr().unwrap());
+        assert_eq!(tokio::join!(run(probe, SHORT), answer).0, if server_answers { "ok" } else { &failure });
+    }
 }
 
 #[tokio::test]
