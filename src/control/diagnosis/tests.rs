@@ -300,3 +300,31 @@ fn the_remedies_name_the_protocol_of_the_adverts() {
         }
     }
 }
+
+#[test]
+fn why_names_nopreempt_only_on_the_backup_with_the_higher_priority() {
+    let configuration = WEB.replace("advert_int", "nopreempt\nadvert_int");
+    let mut pair = start(&configuration, &configuration);
+    let names_nopreempt = |pair: &Pair, host| {
+        text::explanation(&explain(&pair.cache(host), None), pair.now, Style::PLAIN).contains("`nopreempt`")
+    };
+    assert!(!names_nopreempt(&pair, LB2));
+
+    for is_up in [false, true] {
+        pair.lan.set_link(LB1, &IfName::new("eth0").unwrap(), is_up).unwrap();
+        pair.lan.run_for(FAILURE_DURATION);
+    }
+    assert!(names_nopreempt(&pair, LB1));
+}
+
+#[test]
+fn a_host_that_does_not_answer_at_all_may_be_off() {
+    let pair = stopped_lb2();
+    for reason in ["timed out after 2 s", "host unreachable"] {
+        let mut cache = pair.cache_with_nodes(LB1);
+        cache.set_problems(Vec::new());
+        cache.nodes.record("192.0.2.2:9165".parse().unwrap(), Err(reason.to_owned()));
+        let status = status(&pair, &cache);
+        assert!(status.contains("192.0.2.2 is powered on") && !status.contains("Start vrrpd"), "{status}");
+    }
+}

@@ -175,12 +175,17 @@ impl<'a> Cluster<'a> {
     pub(super) fn unknown_node_remedy(&self) -> Option<String> {
         let is_unplanned =
             |view: &NodeView| matches!(view.contact, Contact::Unknown { in_maintenance: false, .. });
-        let address = self.views.iter().find(|view| is_unplanned(view))?.address;
+        let view = self.views.iter().find(|view| is_unplanned(view))?;
+        let (address, ip, port) = (view.address, view.address.ip(), view.address.port());
+        if view.is_host_silent() {
+            return Some(format!(
+                "Check that the host {ip} is powered on and connected to the network. If it is, check that its firewall \
+                 allows TCP port {port} from this node, and run `vrrpd status` there."
+            ));
+        }
         Some(format!(
             "Start vrrpd on {ip} if it is not running. Otherwise, check that the `metrics` line there has {address}, and \
-             that its firewall allows TCP port {port} from this node.",
-            ip = address.ip(),
-            port = address.port()
+             that its firewall allows TCP port {port} from this node."
         ))
     }
 

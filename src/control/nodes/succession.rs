@@ -183,7 +183,7 @@ impl<'a> Succession<'a> {
             reason: format!(
                 "{label} {silence}, and this node would have to resign to see whether it takes over"
             ),
-            remedy: "Start vrrpd on that node. If you know that it is running and can take over, add --release",
+            remedy: "Check that the node is powered on and runs vrrpd. If you know that it is running and can take over, add --release",
         })
     }
 

@@ -1,5 +1,6 @@
 //! What this node knows about each entry of the `nodes` line.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -54,6 +55,13 @@ impl NodeView {
 
     pub fn is_local(&self) -> bool {
         matches!(self.contact, Contact::Local(_))
+    }
+
+    /// Whether not even the node's kernel has answered the last poll. A running host without vrrpd refuses the connection.
+    pub(super) fn is_host_silent(&self) -> bool {
+        let Contact::Unknown { reason, .. } = &self.contact else { return false };
+        let silent = [ErrorKind::TimedOut, ErrorKind::HostUnreachable, ErrorKind::NetworkUnreachable];
+        silent.iter().any(|kind| reason.starts_with(&kind.to_string()))
     }
 
     /// Whether the node is polled at `address`, or advertises from it.

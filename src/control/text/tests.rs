@@ -152,8 +152,7 @@ fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
 
     CRITICAL   Check haproxy exited with status 7
       Action:  Repair the service that the `vrrp_script` checks. Run the
-               script by hand to see its full output. If the check should
-               pass on only one node, add `selects_role` to it.
+               script by hand to see its full output.
       Or:      If `vrrpd status` shows no problem on the other node, run
                `vrrpd switchover --release web` on node1.
       Effect:  Lasting failure on the MASTER [master_failing]

@@ -4,6 +4,7 @@ use std::slice;
 
 use chrono::{DateTime, Utc};
 
+use vrrpd_proto::doctor::quote;
 use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
 
@@ -180,16 +181,30 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
         None => return None,
     };
     let (address, priority) = (master_address(instance), master.priority);
-    let may_preempt = instance.preempt && instance.hold.is_none() && instance.priority > priority;
-    let preemption = if may_preempt {
-        ". It also preempts, but only with its whole sync group and after any `preempt_delay`"
-    } else {
-        ""
-    };
+    let preemption = preemption(instance, priority);
     Some(format!(
         "{address} is MASTER with priority {priority}. This node takes over if the MASTER releases the VIP or \
          {condition}{preemption}"
     ))
+}
+
+/// Returns the sentences about a backup that outranks its master, each after a period. Otherwise the text is empty.
+fn preemption(instance: &Instance, master_priority: u8) -> String {
+    if instance.priority <= master_priority {
+        return String::new();
+    }
+    if !instance.preempt {
+        let name = quote(&instance.name);
+        return format!(
+            ". This node has the higher priority, but `nopreempt` keeps it BACKUP. To move the VIP here, run \
+             `vrrpd switchover --release {}` on the MASTER",
+            name.as_deref().unwrap_or("--all")
+        );
+    }
+    if instance.hold.is_some() {
+        return String::new();
+    }
+    ". It also preempts, but only with its whole sync group and after any `preempt_delay`".to_owned()
 }
 
 fn server_state(server: &VirtualServer) -> String {

@@ -230,7 +230,7 @@ impl Code {
                 Warning,
                 "Health check failing",
                 "Repair the service that the `vrrp_script` checks. Run the script by hand to see its full \
-                 output. If the check should pass on only one node, add `selects_role` to it.",
+                 output.",
             ),
             Self::CheckDisabled => (
                 "check_disabled",
@@ -497,7 +497,8 @@ impl Code {
                 "no_standby",
                 Warning,
                 "No standby node",
-                "Run `vrrpd status` on the node that cannot take over, or start vrrpd there if it is not running.",
+                "Run `vrrpd status` on the node that cannot take over. If that node does not answer, check that it is \
+                 powered on and that vrrpd runs there.",
             ),
             Self::ConfigDrift => (
                 "config_drift",

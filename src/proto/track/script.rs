@@ -83,6 +83,7 @@ pub struct ScriptMonitor {
     postponed_since: Option<Instant>,
     /// Whether the state comes from results that a previous VRRP process received.
     is_resumed: bool,
+    has_ever_passed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -117,6 +118,7 @@ impl ScriptMonitor {
             since: now,
             postponed_since: None,
             is_resumed: false,
+            has_ever_passed: false,
         }
     }
 
@@ -157,6 +159,11 @@ impl ScriptMonitor {
         self.last_result.is_some() || self.is_resumed
     }
 
+    /// Whether a run has succeeded since this process began to monitor the check.
+    pub fn has_ever_passed(&self) -> bool {
+        self.has_ever_passed
+    }
+
     pub fn has_probes(&self) -> bool {
         !self.settings.probes().is_empty()
     }
@@ -171,6 +178,7 @@ impl ScriptMonitor {
         self.state = if saved.is_up { ScriptState::Up } else { ScriptState::Down };
         self.since = saved.since;
         self.is_resumed = true;
+        self.has_ever_passed |= saved.is_up;
     }
 
     /// Processes a result of the probes, unless it is a repetition. Returns whether the check's state changed.
@@ -379,6 +387,7 @@ impl ScriptMonitor {
     /// `fall` consecutive results.
     fn record_result(&mut self, result: RunResult) -> bool {
         let success = result.is_success();
+        self.has_ever_passed |= success;
         if !success {
             self.last_failure = Some(result.clone());
         }

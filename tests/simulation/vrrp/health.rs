@@ -519,3 +519,26 @@ fn the_vip_of_a_killed_daemon_is_reported_until_that_daemon_is_back() {
         assert_clears(&mut lan, DETECTION);
     }
 }
+
+#[test]
+fn selects_role_is_suggested_only_on_a_backup_whose_check_has_never_passed() {
+    let suggests_role = |lan: &Lan<History>, host| {
+        let [problem] = &problems(lan, host)[..] else { panic!("{:?}", problems(lan, host)) };
+        problem.special_remedy().unwrap_or(problem.code().remedy()).contains("selects_role")
+    };
+    let lines = "track_script {\n haproxy weight -10\n }";
+
+    let mut lan = pair(CHECK, lines);
+    for host in [0, 1] {
+        lan.set_check(host, "haproxy", false).unwrap();
+    }
+    lan.run_for(DETECTION);
+    assert_eq!([0, 1].map(|host| suggests_role(&lan, host)), [false, false]);
+
+    for host in [0, 1] {
+        lan.crash(host).unwrap();
+        lan.start(host).unwrap();
+    }
+    lan.run_for(DETECTION);
+    assert_eq!([0, 1].map(|host| suggests_role(&lan, host)), [false, true]);
+}

@@ -234,7 +234,7 @@ fn check_fails_on_one_node() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): held by lb2, without a standby
       cause: Health check haproxy failed: exited with status 1
-      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output. If the check should pass on only one node, add `selects_role` to it.
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
     0 errors, 0 warnings
     exit status 0
     ");
@@ -246,7 +246,7 @@ fn check_fails_on_all_nodes() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are not served
       cause: Health check haproxy failed: exited with status 1
-      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output. If the check should pass on only one node, add `selects_role` to it.
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
       error[not-served]: web is on no node: lb1 is in FAULT (check haproxy); lb2 is in FAULT (check haproxy)
     1 error, 0 warnings
     exit status 2
@@ -259,7 +259,7 @@ fn weighted_check_fails_without_a_failover() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): clients are affected by a failure on the MASTER
       cause: Health check haproxy failed, which lowers the priority by 10: exited with status 1
-      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output. If the check should pass on only one node, add `selects_role` to it.
+      action: Repair the service that the `vrrp_script` checks. Run the script by hand to see its full output.
       error[not-served]: web is held by a failing node: check haproxy is failing on lb1; the `weight` is too small for a failover, because lb1 still has priority 140 and lb2 has 100
         Run `vrrpd switchover --release web` on lb1, and then repair that node.
     1 error, 0 warnings

@@ -14,6 +14,11 @@ use crate::vrrp::Fault;
 /// Explains why a healthy tracked object causes a problem.
 const REVERSED: &str = "it is tracked with `reverse`";
 
+const PROBES_NOT_RUN: &str = "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. \
+    The check recovers by itself when its probes run again.";
+const REPAIR_PROBED_SERVICE: &str =
+    "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`.";
+
 /// One instance, with the state of the objects that it tracks.
 pub(super) struct TrackedView<'a> {
     pub(super) settings: &'a VrrpInstance,
@@ -21,6 +26,8 @@ pub(super) struct TrackedView<'a> {
     pub(super) tracks: &'a Tracks,
     pub(super) tracking: &'a Tracking,
     pub(super) interfaces: &'a Interfaces,
+    /// Whether the instance receives the adverts of another master.
+    pub(super) hears_master: bool,
 }
 
 /// The state of a tracked object in words.
@@ -62,12 +69,27 @@ impl TrackedView<'_> {
         };
         let severity = if penalty.is_some() { Severity::Warning } else { Severity::Critical };
         let mut problem = Problem::with_secrets(code, kind, name, *since, &cause).with_severity(severity);
-        if let Some(check) = self.check(name).filter(|check| code == Code::CheckFailed && check.has_probes())
+        if code == Code::CheckFailed
+            && let Some(check) = self.check(name)
         {
-            problem = problem.with_remedy(probe_remedy(check));
+            problem = problem.with_remedy(&self.check_remedy(check));
         }
         // Only the BFD process knows why a session is down.
         Some(if code == Code::BfdDown { problem.with_provisional_cause() } else { problem })
+    }
+
+    fn check_remedy(&self, check: &ScriptMonitor) -> String {
+        if check.has_probes() && check.last_failure().is_some_and(|failure| failure.end == RunEnd::NotRun) {
+            return PROBES_NOT_RUN.to_owned();
+        }
+
+        let repair = if check.has_probes() { REPAIR_PROBED_SERVICE } else { Code::CheckFailed.remedy() };
+        // A check for a role fails from the start on the nodes without that role, while another node is MASTER.
+        if self.hears_master && !check.has_ever_passed() {
+            format!("{repair} If the check should pass on only one node, add `selects_role` to it.")
+        } else {
+            repair.to_owned()
+        }
     }
 
     /// Whether `impairment` is the normal failure of a check with `selects_role`. It is not normal for all of them to
@@ -173,16 +195,6 @@ impl TrackedView<'_> {
         let summary = format!("BFD session {name} is {}", if is_up { "up" } else { "down" });
         let detail = is_up.then(|| REVERSED.into());
         Description { code: Code::BfdDown, kind: ObjectKind::BfdSession, summary, detail }
-    }
-}
-
-fn probe_remedy(check: &ScriptMonitor) -> &'static str {
-    if check.last_failure().is_some_and(|failure| failure.end == RunEnd::NotRun) {
-        "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. The check \
-         recovers by itself when its probes run again."
-    } else {
-        "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`. If the check \
-         should pass on only one node, add `selects_role` to it."
     }
 }
 
