@@ -14,7 +14,8 @@ pub enum Exit {
     Failure = 1,
     /// A subcommand or its arguments are invalid, or the configuration cannot run. For `status --check` this is CRITICAL.
     Usage = 2,
-    /// The daemon is not running or does not respond. For `status --check` this is UNKNOWN.
+    /// The daemon is not running or does not respond. For `status --check` this is UNKNOWN, and a daemon that is
+    /// not running is CRITICAL instead.
     Unreachable = 3,
     /// Permission denied. For `-t`, `--check-config` and `--format-config`: a file is missing or inaccessible.
     Permission = 4,

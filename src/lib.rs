@@ -187,7 +187,9 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
             daemon::read_etcd_versions,
         ),
         Action::Alive => daemon::alive(options).print(),
-        Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)),
+        Action::Query(query) => {
+            cli::run_query(query, &daemon::control_socket(options), || daemon::may_be_running(options))
+        }
         Action::Command { command, json } => {
             cli::run_command(command, *json, &daemon::control_socket(options))
         }

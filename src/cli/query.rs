@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use chrono::Utc;
+use nix::unistd::geteuid;
 use vrrpd_control::api::{ClusterStatus, Node, Verdict};
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
@@ -19,10 +20,12 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between the attempts of `wait` to reach a daemon that is starting.
 const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs `query` against the daemon at `socket`, and prints the result.
-pub fn run_query(query: &Query, socket: &Path) -> Exit {
+/// Runs `query` against the daemon at `socket`, and prints the result. `may_be_running` examines the pid files.
+pub fn run_query(query: &Query, socket: &Path, may_be_running: impl FnOnce() -> bool) -> Exit {
     let outcome = match query {
-        Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
+        Query::Status { names, check: true, expect, .. } => {
+            return check(socket, names, expect, may_be_running);
+        }
         Query::Status { names, json, .. } => client::status(socket, names).map(|reply| Outcome {
             status: exit_status(&reply),
             ..Outcome::output(table(reply, names, *json))
@@ -61,15 +64,34 @@ fn exit_status<T>(reply: &Reply<T>) -> Exit {
 
 /// Runs `status --check`. Errors go to stdout too, because a monitoring system reads only the first line of
 /// stdout.
-fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Exit {
+fn check(
+    socket: &Path,
+    names: &[String],
+    expected: &[(String, String)],
+    may_be_running: impl FnOnce() -> bool,
+) -> Exit {
     let (line, status) = match client::status(socket, names) {
         Ok(reply) => text::check(&reply.value, expected),
-        Err(error) => (
-            format!("UNKNOWN - {}\n", text::plugin_text(&describe(&error, socket))),
-            Exit::Unreachable.code(),
-        ),
+        Err(error) => {
+            let message = text::plugin_text(&describe(&error, socket));
+            if is_daemon_down(&error, may_be_running) {
+                (format!("CRITICAL - {message}\n"), Verdict::Critical.exit_status())
+            } else {
+                (format!("UNKNOWN - {message}\n"), Exit::Unreachable.code())
+            }
+        }
     };
     print_plugin_output(line, status)
+}
+
+/// Whether a request has failed because vrrpd is not running.
+fn is_daemon_down(error: &ClientError, may_be_running: impl FnOnce() -> bool) -> bool {
+    // keepalived locks the same pid files. Only root can tell it from a vrrpd that is installed under its name.
+    has_no_listener(error) && (!may_be_running() || (geteuid().is_root() && keepalived::is_running()))
+}
+
+fn has_no_listener(error: &ClientError) -> bool {
+    matches!(error, ClientError::Io(cause) if matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused))
 }
 
 /// Runs `vrrpd nodes`, which has the exit statuses of a monitoring plugin.
@@ -147,10 +169,7 @@ fn wait(
 
 /// Whether a request fails like this until the daemon has opened its socket and started its VRRP process.
 fn may_be_starting(error: &ClientError) -> bool {
-    match error {
-        ClientError::Io(cause) => matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused),
-        ClientError::Rejected(status, _) => *status == 503,
-    }
+    has_no_listener(error) || matches!(error, ClientError::Rejected(503, _))
 }
 
 fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
+use vrrpd_model::config::GlobalDefs;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
@@ -33,6 +34,17 @@ pub fn alive(options: &Options) -> Outcome {
 /// Returns the path of the running daemon's read-only control socket.
 pub fn control_socket(options: &Options) -> PathBuf {
     PidPaths::of_running(options, &CommandLine::global_defs(options)).control_socket()
+}
+
+/// Whether a daemon may be running although its control socket is missing, as with `control off`.
+pub fn may_be_running(options: &Options) -> bool {
+    let global = CommandLine::global_defs(options);
+    // The configuration is not read, and may have `use_pid_dir`.
+    let with_pid_dir = GlobalDefs { use_pid_dir: true, ..global.clone() };
+    [global, with_pid_dir].iter().any(|global| {
+        let pid_file = PidPaths::of_running(options, global).worker;
+        pid_file::is_locked(&pid_file) || pid_file::is_forbidden(&pid_file)
+    })
 }
 
 /// Returns the options with which the running daemon was started, with an absolute path for `-f`.

@@ -74,14 +74,14 @@ fn a_closed_pipe_is_not_an_error() {
 }
 
 #[test]
-fn an_unreachable_daemon_is_status_3() {
+fn a_daemon_that_is_not_running_is_status_3_but_critical_for_monitoring() {
     let directory = directory();
     for line in ["status", "status --check", "why", "wait web master --timeout 0.2", "reload"] {
         let output = vrrpd(&directory, &format!("{line} -r none.pid")).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &stderr(&output);
-        assert_eq!(output.status.code(), Some(3), "{line}");
+        assert_eq!(output.status.code(), Some(if line == "status --check" { 2 } else { 3 }), "{line}");
         assert!(text.contains("none.pid.d") && !text.contains("os error"), "{line}: {text}");
-        let message = text.trim_start_matches("UNKNOWN - ").trim_start_matches("error: ");
+        let message = text.trim_start_matches("CRITICAL - ").trim_start_matches("error: ");
         assert!(message.starts_with("vrrpd is not running"), "{line}: {text}");
     }
 }

@@ -21,8 +21,8 @@ pub enum Query {
         /// Instances, sync groups, VIPs or virtual servers (10.0.0.100:80/tcp, fwmark:3, group:NAME) [default: all]
         #[arg(value_name = "NAME")]
         names: Vec<String>,
-        /// Act as a monitoring plugin: print one line and exit with 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN). Overrides
-        /// --json
+        /// Act as a monitoring plugin: print one line and exit with 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN). A daemon
+        /// that is not running is CRITICAL. Overrides --json
         #[arg(long)]
         check: bool,
         /// With --check: report CRITICAL unless the instance NAME is in STATE. May be repeated

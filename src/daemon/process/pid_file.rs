@@ -172,9 +172,18 @@ pub(crate) fn is_locked(path: &Path) -> bool {
         && i32::from(held.l_type) != libc::F_UNLCK
 }
 
-/// Opens a pid file for reading, without blocking if the path is a FIFO.
+/// Whether this process lacks the permission to find out if the file is locked.
+pub(crate) fn is_forbidden(path: &Path) -> bool {
+    try_open(path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+}
+
 fn open(path: &Path) -> Option<File> {
-    OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()
+    try_open(path).ok()
+}
+
+/// Opens a pid file for reading, without blocking if the path is a FIFO.
+fn try_open(path: &Path) -> io::Result<File> {
+    OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)
 }
 
 /// Tries to lock a whole file until `timeout` has passed. It takes an open file description lock, as keepalived does, so that

@@ -50,6 +50,7 @@ fn status_and_why_report_the_master_and_the_reason() {
         assert_eq!(run_command(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));
         second.kill();
         assert_eq!(run_command(&second, &["status"]).0, Some(3), "the daemon is not running");
+        assert_eq!(run_command(&second, &["status", "--check"]).0, Some(2), "the daemon is not running");
     });
 }
 
@@ -174,6 +175,7 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         assert!(!node.directory().join("vrrp.pid.d").exists());
         assert_eq!(run_command(&node, &["status"]).0, Some(3));
+        assert_eq!(run_command(&node, &["status", "--check"]).0, Some(3), "the daemon is running");
         node.write_configuration(&configuration(100));
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "status requests work after a reload", || {
