@@ -380,7 +380,8 @@ impl Code {
                 Warning,
                 "Lease missing",
                 "Check that the lease holder's adverts reach this node, and that all nodes have the same \
-                 `lease` block. If etcd was rebuilt, reload the master.",
+                 `lease` block. If the holder belongs to another cluster, the two share one etcd key: in one cluster, \
+                 rename the `vrrp_takeover` block and its instance or sync group, in maintenance mode. If etcd was rebuilt, reload the master.",
             ),
             Self::FencingPending => (
                 "fencing_pending",

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub enum TakeoverAlert {
     /// etcd does not respond, or rejects requests for the lease.
     Etcd,
-    /// Another node holds the etcd lease, but its adverts do not reach this node.
+    /// Another node holds the etcd lease, but its adverts do not reach this node. It may belong to another cluster.
     Path,
     /// Another node is MASTER without an etcd lease: no node holds it.
     Unguarded,
@@ -40,7 +40,10 @@ impl fmt::Display for TakeoverAlert {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Etcd => "etcd is unreachable or rejects the lease",
-            Self::Path => "another node holds the lease, but its adverts do not reach this node",
+            Self::Path => {
+                "another node holds the lease, but its adverts do not reach this node; either they are lost, or that node \
+                 belongs to another cluster with the same `vrrp_takeover` name"
+            }
             Self::Unguarded => "another node is MASTER without the lease",
             Self::Fence => "a node cannot be fenced",
             Self::Unclean => "a service failed to stop on this node",

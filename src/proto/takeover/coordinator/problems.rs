@@ -72,7 +72,10 @@ fn lease_missing(now: Instant, name: &str, session: &EtcdSession, silence: Durat
         if now.since(since) <= expiry {
             return None;
         }
-        let cause = format!("{holder} holds the lease of {name}, but its adverts do not reach this node");
+        let cause = format!(
+            "{holder} holds the lease of {name}, but its adverts do not reach this node; either they are lost, or \
+             {holder} belongs to another cluster with the same `vrrp_takeover` name"
+        );
         return Some(Problem::new(Code::LeaseMissing, ObjectKind::Takeover, name, since, cause));
     }
 

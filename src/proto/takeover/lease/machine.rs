@@ -624,7 +624,11 @@ impl Lease {
             && self.outlasts_a_lease(now, self.wait.since)
             && !std::mem::replace(&mut self.wait.is_holder_alive, true)
         {
-            warn!("({}) {node} holds the lease, but its adverts do not reach this node", self.name);
+            warn!(
+                "({}) {node} holds the lease, but its adverts do not reach this node; either they are lost, or {node} \
+                 belongs to another cluster with the same `vrrp_takeover` name",
+                self.name
+            );
         }
         self.wait.blocked_by = BlockedBy::Holder(node);
         self.outage = None;

@@ -201,8 +201,11 @@ fn drop_adverts(nodes: &[usize]) -> Disruption {
         host.output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
         host.output("nft add rule ip deaf input ip protocol 112 drop");
     }
-    let reported =
-        || cluster.nodes[1].count_log("10.0.0.1 holds the lease, but its adverts do not reach this node") > 0;
+    let reported = || {
+        cluster.nodes[1]
+            .count_log("or 10.0.0.1 belongs to another cluster with the same `vrrp_takeover` name")
+            > 0
+    };
     cluster.lab.wait(LIMIT, "node 2 logs why it does not take over", reported);
     let output = run_command(&cluster.nodes[1], &["why", "web"]).1;
     assert!(
