@@ -119,9 +119,9 @@ impl Claims {
         }
     }
 
-    /// Announces the VIPs when another host sends an ordinary probe for one. A peer with vrrpd 0.9.0 sends that probe
-    /// after it has removed its own copy of the VIPs, so clients may still have its MAC address. A second master also
-    /// probes, so during a conflict this node announces only when the conflict has ended.
+    /// Announces the VIPs when another host sends an ordinary probe for one. That host may have held the VIP, so
+    /// clients may still have its MAC address. A second master also probes, so during a conflict this node announces
+    /// only when the conflict has ended.
     fn receive_probe(
         &mut self,
         seen: &Sighting,

@@ -32,7 +32,7 @@ pub struct Etcd {
     records: Vec<RecordKey>,
     challenges: Vec<ChallengeKey>,
     candidates: Vec<CandidateKey>,
-    /// Whether the node that holds a lease ignores requests to take it over, as older versions of vrrpd do.
+    /// Whether the node that holds a lease ignores requests to take it over, as after a failed stop.
     pub ignores_requests: bool,
 }
 

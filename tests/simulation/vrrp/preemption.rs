@@ -73,7 +73,7 @@ fn a_returning_higher_priority_node_preempts_with_a_short_gap() {
 }
 
 #[test]
-fn an_equal_priority_or_an_older_version_is_not_preempted() {
+fn an_equal_priority_or_a_holder_that_refuses_is_not_preempted() {
     for (priority, ignores) in [(100, false), (200, true)] {
         let mut lan = nodes_of([priority, 100].map(|priority| preempting(leased(priority, ""))).into(), 1);
         lan.etcd.ignores_requests = ignores;

@@ -214,8 +214,8 @@ impl Takeover {
     /// Returns the settings hashes of the services that a reload removed or changed and that may still run. They are
     /// saved for the next VRRP process.
     ///
-    /// Services that are still stopping are included, in case that process is of the second build of 0.1.0, which
-    /// cannot stop them.
+    /// Services that are still stopping are included, because that process cannot stop them if the takeover file
+    /// could not be written.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
         self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
