@@ -292,8 +292,7 @@ fn the_remedies_name_the_protocol_of_the_adverts() {
 
         for cache in [pair.cache(LB2), pair.cache_with_nodes(LB2)] {
             let node = cache.node(None).unwrap();
-            let mut remedies: Vec<_> =
-                node.health.problems.into_iter().map(|one| one.remedy).collect();
+            let mut remedies: Vec<_> = node.health.problems.into_iter().map(|one| one.remedy).collect();
             remedies.extend(node.vips.into_iter().filter_map(|vip| vip.remedy));
             let text = remedies.join(" ");
             assert!(text.contains(expected) && !text.contains(wrong), "{text}");

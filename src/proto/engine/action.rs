@@ -56,9 +56,9 @@ pub enum Action {
     /// even if the daemon hangs or dies. `None` removes the limit. Only VIPs that are added after the
     /// instance's first `Expire` action are affected.
     Expire(InstanceId, Option<Instant>),
-    /// Signal to the peers on the link, by ARP or neighbour discovery, that all services behind a VIP have
-    /// started. Skipped if the kernel does not have the VIP.
-    AnnounceReady(Announcement),
+    /// Announce a VIP by a gratuitous ARP reply, or a neighbor advertisement without the Override flag, which no host
+    /// answers. To a peer in a switchover it means that all services have started. Skipped if the kernel lacks the VIP.
+    AnnounceByReply(Announcement),
     /// Rebuild the socket filter that selects other hosts' ARP packets and neighbour advertisements. The set
     /// of watched VIPs ([`super::EngineView::watched`]) has changed although no address was added or removed.
     RefreshClaimFilter,

@@ -500,6 +500,9 @@ impl Elections {
                 Some((slot, claims::sighting(instance, interface, message, cx.host.interfaces(), cx.index)?))
             });
         if let Some((slot, seen)) = found {
+            // That host would answer an ordinary gratuitous ARP request, and draw the virtual MAC address back.
+            cx.out
+                .extend(self.instances[slot].vip_drawn_to_leftover(now, &seen).map(Action::AnnounceByReply));
             self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                 instance.handle_claim(now, &name, &seen, out)
             });

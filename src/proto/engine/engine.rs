@@ -896,7 +896,7 @@ impl Engine {
             TakeoverEffect::Fence(call) => out.push(Action::Fence(call)),
             TakeoverEffect::Query(query) => out.push(Action::QueryEtcd(query)),
             TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
-            TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
+            TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceByReply(vip)),
             TakeoverEffect::SetLease { slot, is_valid, is_without_etcd } => {
                 instances[slot].election_mut().lease_mut().set(is_valid, is_without_etcd);
                 instances.reschedule(slot);

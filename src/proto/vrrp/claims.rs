@@ -4,8 +4,6 @@
 //! that answer each other make clients alternate between them. The master probes for the VIP instead, and announces the
 //! VIPs once that host no longer has them. A claim that lasts is reported as a conflict.
 
-use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
@@ -102,21 +100,7 @@ impl Claims {
             Evidence::Announcement => Claimant::Announcer,
             Evidence::Use => Claimant::Host,
         };
-        if seen.evidence == Evidence::VirtualMacReply {
-            self.reclaim_virtual_mac(seen.claim.address, cx);
-        }
         self.receive_claim(interface, seen, claimant, monitor, cx);
-    }
-
-    /// Announces a leftover IPv6 VIP, because the reply to the probe has made the switches send the clients to a host
-    /// without a daemon. An IPv4 VMAC would reply to the announcement too.
-    fn reclaim_virtual_mac(&self, address: IpAddr, cx: &mut Context<'_>) {
-        if address.is_ipv6()
-            && self.state.suspicion().is_some_and(Suspicion::concerns_leftover)
-            && let Some(vip) = Vips::of(cx.election).monitored().iter().find(|vip| vip.address == address)
-        {
-            cx.out.push(Action::Announce { addresses: Arc::new([*vip]), repeat: 1 });
-        }
     }
 
     /// Announces the VIPs when another host sends an ordinary probe for one. That host may have held the VIP, so
@@ -298,6 +282,12 @@ impl Claims {
 
     pub(super) fn has_suspicion(&self, now: Instant) -> bool {
         self.state.suspicion().is_some_and(|suspicion| now <= suspicion.expires_at())
+    }
+
+    /// Whether `seen` is a reply from the virtual MAC address of a host on which a silent master has left the VIP.
+    pub(super) fn is_leftover_reply(&self, seen: &Sighting) -> bool {
+        seen.evidence == Evidence::VirtualMacReply
+            && self.state.suspicion().is_some_and(Suspicion::concerns_leftover)
     }
 
     /// Returns the next one of `vips` to probe for. The search ends with the last probe.

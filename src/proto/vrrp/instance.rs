@@ -254,6 +254,14 @@ impl Instance {
         self.is_master() && self.bursts.is_near_takeover_burst(now, &self.settings().announce)
     }
 
+    /// Returns the VIP to announce if `seen` has made the switches send the clients to a host without a daemon.
+    pub(crate) fn vip_drawn_to_leftover(&self, now: Instant, seen: &Sighting) -> Option<Announcement> {
+        if !self.claims.is_leftover_reply(seen) || self.election.is_silent(now) {
+            return None;
+        }
+        self.vips().monitored().iter().find(|vip| vip.address == seen.claim.address).copied()
+    }
+
     /// Returns the next VIP to probe for, and advances the search.
     pub(crate) fn take_leftover_candidate(&mut self) -> Option<Announcement> {
         self.claims.take_leftover_candidate(Vips::of(&self.election).monitored())

@@ -35,6 +35,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", "it only logs a conflict"),
     ("each_leftover_vip_is_reported_until_the_killed_daemon_is_back", "it has no status interface"),
     ("a_leftover_ipv6_vip_is_reported_with_and_without_a_vmac", "it has no status interface"),
+    ("the_probes_leave_the_virtual_mac_address_on_the_new_master", "it has no status interface"),
     ("a_switchover_moves_the_vip_to_frr_and_back", "it accepts commands only as signals"),
     (
         "a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable",

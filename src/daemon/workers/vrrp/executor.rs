@@ -326,7 +326,7 @@ impl Executor {
             Action::Service(call) => {
                 self.agents.perform(call, |service| self.etcd.tokens().for_service(service))
             }
-            Action::AnnounceReady(announcement) => self.announce_ready(&announcement),
+            Action::AnnounceByReply(announcement) => self.announce_by_reply(&announcement),
             Action::RefreshClaimFilter => self.addresses_changed = true,
             Action::ReadClaims => self.claims.end_pause(),
             Action::Fence(call) => self.agents.fence(call),
@@ -547,13 +547,13 @@ impl Executor {
 
     /// Announces on the link that a VIP's services have started. Skipped if the VIP may not be in the kernel yet, since
     /// the announcement is repeated later.
-    fn announce_ready(&mut self, announcement: &Announcement) {
+    fn announce_by_reply(&mut self, announcement: &Announcement) {
         let Announcement { interface, address, .. } = *announcement;
         if self.backlog.is_empty()
             && !self.addresses.is_missing(interface, address)
             && let Err(error) = self.announcer.announce_ready(announcement, kernel::now())
         {
-            warn!("cannot announce that the services of {address} have started: {error}");
+            warn!("cannot announce {address}: {error}");
         }
     }
 

@@ -86,7 +86,7 @@ impl<W: Observer> Lan<W> {
                 };
                 self.set_lifetimes(host, *id);
             }
-            Action::AnnounceReady(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
+            Action::AnnounceByReply(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
             Action::Drain(_, DrainAction::Signal(outgoing)) => {
                 self.neighbor_traffic().send_signal(host, outgoing)
             }

@@ -65,7 +65,7 @@ impl ActionKind {
             Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
             Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
             Action::SaveCheck(..) => Self::Remember,
-            Action::AnnounceReady(_) | Action::RefreshClaimFilter | Action::ReadClaims => Self::Service,
+            Action::AnnounceByReply(_) | Action::RefreshClaimFilter | Action::ReadClaims => Self::Service,
             Action::Service(_) | Action::Fence(_) | Action::QueryEtcd(_) | Action::Expire(..) => {
                 Self::Service
             }

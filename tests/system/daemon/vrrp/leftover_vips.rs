@@ -66,3 +66,19 @@ fn a_leftover_ipv6_vip_is_reported_with_and_without_a_vmac() {
         }
     });
 }
+
+/// The killed host answers each probe from the virtual MAC address. With `vmac_xmit_base`, no advert corrects that.
+#[test]
+fn the_probes_leave_the_virtual_mac_address_on_the_new_master() {
+    fails_in_keepalived("the_probes_leave_the_virtual_mac_address_on_the_new_master", || {
+        let lab = Lab::new(2);
+        let [_killed, master] = kill_master(&lab, "10.0.0.100/32", |priority| {
+            instance(51, priority, "use_vmac\nvmac_xmit_base", "10.0.0.100")
+        });
+        wait_for_check(&lab, &master, 2, "also has VIP 10.0.0.100");
+
+        lab.wait(Duration::from_secs(3), "the switch forwards to node 2", || {
+            lab.bridge.output("bridge fdb show br br0").contains("00:00:5e:00:01:33 dev port2")
+        });
+    });
+}
