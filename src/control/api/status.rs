@@ -302,7 +302,7 @@ pub struct NodeExplanation {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Explanation {
-    Instance(InstanceExplanation),
+    Instance(Box<InstanceExplanation>),
     Server(ServerExplanation),
     Node(NodeExplanation),
 }

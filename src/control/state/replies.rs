@@ -88,7 +88,7 @@ impl StateCache {
             let instance = node.instances.swap_remove(position);
             let changes = self.changes_of(&instance.name).rev().cloned();
             let changes = changes.chain(self.earlier_changes_of(&instance.name)).take(MAX_CHANGES).collect();
-            return Explanation::Instance(InstanceExplanation {
+            return Explanation::Instance(Box::new(InstanceExplanation {
                 schema: SCHEMA,
                 vips: node.vips.into_iter().filter(|vip| vip.name == instance.name).collect(),
                 health: node.health,
@@ -96,7 +96,7 @@ impl StateCache {
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
                 monitors: node.monitors,
                 instance,
-            });
+            }));
         }
         // The IPv4 and IPv6 services of a fwmark share one name.
         if let [first, others @ ..] = &node.virtual_servers[..]
