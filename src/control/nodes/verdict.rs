@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vrrpd_proto::doctor::quote;
+use vrrpd_model::text::quote;
 use vrrpd_proto::health::{Code, Failure};
 use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::State;

@@ -4,7 +4,7 @@ use std::slice;
 
 use chrono::{DateTime, Utc};
 
-use vrrpd_proto::doctor::quote;
+use vrrpd_model::text::quote;
 use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
 

@@ -1,6 +1,6 @@
 //! Decides whether a move that no client probe has verified may be undone, and describes the result.
 
-use vrrpd_proto::doctor::quote;
+use vrrpd_model::text::quote;
 use vrrpd_proto::vrrp::AdminState;
 
 use super::command::MoveCommand;

@@ -5,13 +5,13 @@
 
 use serde_json::json;
 use vrrpd_model::config::FirewallTable;
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::{quote, visible_within};
 use vrrpd_model::units::{Family, IfName};
 
 use super::observation::{Chain, Check, FIREWALLD_TABLE, Hook, LegacyChain, Observation, TableFamily};
 use super::plan::{Destination, Endpoint};
 use super::report::{Finding, MAX_LISTED};
-use super::shell::{Shell, quote};
+use super::shell::Shell;
 
 /// The tables that iptables-nft creates with chains of type `filter`.
 const IPTABLES_TABLES: [&str; 4] = ["filter", "mangle", "raw", "security"];

@@ -55,4 +55,4 @@ pub use report::{
     Availability, CarpHost, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router,
     ServerFinding, Unchecked,
 };
-pub use shell::{Shell, quote};
+pub use shell::Shell;

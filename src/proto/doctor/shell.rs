@@ -1,8 +1,6 @@
 //! Builds the commands that findings suggest, so that they can be pasted into a POSIX shell.
 
-use std::borrow::Cow;
-
-use vrrpd_model::text::visible;
+use vrrpd_model::text::quote;
 
 /// The note for a `sysctl` command whose setting is needed permanently.
 pub(super) const SAVE_SYSCTL: &str =
@@ -32,15 +30,6 @@ impl Shell<'_> {
             ["sysctl", "-w"].into_iter().chain(settings.iter().map(String::as_str)).collect();
         self.command(&words)
     }
-}
-
-/// Quotes one word if it needs that. Returns `None` if it cannot be printed unchanged.
-pub fn quote(word: &str) -> Option<Cow<'_, str>> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-./:=".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return Some(word.into());
-    }
-    (visible(word) == word).then(|| format!("'{}'", word.replace('\'', r"'\''")).into())
 }
 
 /// Returns an IPv4 setting of an interface for `sysctl`, which expects the dots in an interface name as slashes.

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::text::quote;
 
 use super::edit::Edit;
 use super::pair::Pair;
-use crate::doctor::quote;
 
 /// Above this number of names, a command uses `--all`.
 const MAX_NAMES: usize = 8;

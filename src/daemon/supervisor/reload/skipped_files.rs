@@ -6,8 +6,7 @@
 use std::path::Path;
 
 use vrrpd_config::{SkipReason, Sources};
-use vrrpd_model::text::visible_path;
-use vrrpd_proto::doctor::quote;
+use vrrpd_model::text::{quote, visible_path};
 
 use crate::daemon::workers::config_reader::UnusableConfig;
 

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
 
 use vrrpd_model::config::{Route, RouteTable, VrrpInstance};
+use vrrpd_model::text::quote;
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant};
 
-use crate::doctor::quote;
 use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, Severity};
 use crate::vrrp::{Instance, State};
