@@ -133,7 +133,7 @@ impl Cluster {
 
     fn last_outcome(&mut self, host: usize) -> TargetOutcome {
         match self.lan.take_replies(host).pop() {
-            Some((_, OperatorReply::Ended(mut outcomes))) => outcomes.remove(0).1,
+            Some((_, OperatorReply::Ended(mut outcomes))) => outcomes.pop().unwrap().1,
             other => panic!("{other:?}"),
         }
     }
@@ -316,6 +316,21 @@ fn a_master_with_a_fault_stays_master_until_its_services_have_stopped() {
     cluster.send(PREFERRED, "fs", OperatorAction::Service(ServiceAction::Cleanup));
     cluster.expect_active(STANDBY);
     assert_eq!(cluster.status(PREFERRED).state, State::Fault);
+}
+
+#[test]
+fn a_forced_switchover_of_a_master_with_a_fault_and_a_failed_stop_reports_the_new_master() {
+    let mut cluster = Cluster::in_failback();
+    cluster.expect_active(PREFERRED);
+    cluster.set_stop(PREFERRED, "fs", AgentBehavior::Fails);
+    cluster.lan.set_file(PREFERRED, "/run/standby", 1).unwrap();
+    cluster.lan.run_for(secs(30));
+
+    cluster.lan.observer.allows_overlap = true;
+    cluster.send(PREFERRED, "VI", OperatorAction::ForceSwitchOver { release: false });
+    cluster.expect_active(STANDBY);
+    let outcome = cluster.last_outcome(PREFERRED);
+    assert!(matches!(outcome, TargetOutcome::HandedOver(Some(_), ..)), "{outcome:?}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use vrrpd_model::units::Instant;
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
-use crate::vrrp::{AdminState, Peer};
+use crate::vrrp::{AdminState, Adverts, Peer, State};
 
 /// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
@@ -151,7 +151,11 @@ impl ServiceMove {
         let takeovers = unit.takeovers();
         // The members of a sync group see the same peer under different addresses, so one member decides.
         let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
-        let master = instance.election().active_master();
+        let master = match (instance.state(), instance.adverts(now)) {
+            // A master with a fault enters FAULT as soon as it releases the VIP.
+            (State::Fault, Adverts::From(address, priority)) => Some(Peer { address, priority }),
+            _ => instance.election().active_master(),
+        };
         let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
         let change = watch.observe(master.map(|peer| peer.address));
         let abort = watch.last_failed().map_or(Abort::NoPeer, Abort::PeerFailed);
