@@ -7,8 +7,9 @@ use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
 use vrrpd_proto::health::Failure;
 use vrrpd_proto::plan::{Facts, Peers, Plan, plan};
 
+use super::report::ServiceReport;
 use super::*;
-use crate::api::Timestamp;
+use crate::api::{ReportedServiceState, Timestamp};
 use crate::test_support::model;
 
 const NOW: u64 = 1000;
@@ -299,6 +300,17 @@ fn the_verdict_says_why_a_failing_master_keeps_the_vip() {
         let message = verdict(&views).message;
         assert!(message.ends_with(reason), "{message}");
     }
+}
+
+#[test]
+fn a_failed_stop_is_the_reason_and_gets_its_own_advice() {
+    let mut master = report(1, &block(WEB, ""), "master a +lasting");
+    let service = ServiceReport { name: "db".to_owned(), state: ReportedServiceState::StopFailed };
+    master.instances[0].services.push(service);
+
+    let vip = verdict(&views([Some(master), Some(report(2, &block(WEB, ""), "backup"))]));
+    assert!(vip.message.ends_with("can take over, because service db failed to stop"), "{}", vip.message);
+    assert!(vip.remedy.unwrap().ends_with("run `vrrpd service db cleanup`."));
 }
 
 #[test]

@@ -15,11 +15,11 @@ use super::observers::{FailingObserver, Observers, last_outage, probe_remedy};
 use super::obstacle::Obstacle;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
-use super::report::{InstanceReport, SilentLink};
+use super::report::{InstanceReport, ServiceReport, SilentLink};
 use super::router::{Member, VirtualRouter};
 use super::split_brain;
 use super::topology::Topology;
-use crate::api::{Verdict, VerdictProblem, Verification, VipStatus, VipVerdict};
+use crate::api::{ReportedServiceState, Verdict, VerdictProblem, Verification, VipStatus, VipVerdict};
 
 const ADD_TO_GROUP_MASTER: &str = "Add the instance on the node that is MASTER of its sync group. If that node already has it, run `vrrpd doctor`.";
 
@@ -144,7 +144,20 @@ impl<'a> VerdictBuilder<'a> {
             Obstacle::HealthUnknown(_) => format!("is held by {label}, but {}", obstacle.describe(label)),
             _ => format!("is held by a failing node: {}", obstacle.describe(label)),
         };
-        if master.report.service_down {
+        let has_failed_stop = |service: &&ServiceReport| service.state == ReportedServiceState::StopFailed;
+        if let Some(ServiceReport { name, .. }) = master.report.services.iter().find(has_failed_stop) {
+            text += &format!("; no other node can take over, because service {name} failed to stop");
+            let kind = if master.report.service_down {
+                FindingKind::ServiceDown
+            } else {
+                FindingKind::MasterFailing
+            };
+            let advice = format!(
+                "On {label}, stop the service by hand, and then run `vrrpd service {} cleanup`.",
+                quote(name).as_deref().unwrap_or("NAME")
+            );
+            self.add(VipVerdict::MasterFailing, self.finding(kind, [master.node], &text), Some(advice));
+        } else if master.report.service_down {
             let healthy: Vec<_> =
                 backups.iter().filter(|one| one.is_healthy()).map(|one| one.member).collect();
             if has_lowered_priority(master.report)

@@ -32,7 +32,9 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         "stalled" => "vrrpd was paused for longer than the master down interval",
         "switchover" => "an operator ran `vrrpd switchover`",
         "maintenance" => "an operator ran `vrrpd maintenance on`",
-        "services" => "a required service is stopping or not running, as for a recovery or a preemption",
+        "services" => {
+            "a required service is stopping or not running, as for a shutdown, a preemption or a recovery"
+        }
         "lease" => "the etcd lease expired",
         other => other,
     };

@@ -201,7 +201,7 @@ fn preemption(instance: &Instance, master_priority: u8) -> String {
             name.as_deref().unwrap_or("--all")
         );
     }
-    if instance.hold.is_some() {
+    if instance.hold.is_some() || instance.waits_for.is_some() {
         return String::new();
     }
     ". It also preempts, but only with its whole sync group and after any `preempt_delay`".to_owned()

@@ -1,7 +1,7 @@
 //! The health problems of the services in a `vrrp_takeover` block.
 
 use vrrpd_model::config::UnmonitoredUnit;
-use vrrpd_model::text::Redacted;
+use vrrpd_model::text::{Redacted, quote};
 use vrrpd_model::units::Instant;
 
 use crate::engine::takeover_status::TakeoverStatus;
@@ -11,8 +11,6 @@ use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
 /// The consequence of a service that keeps a MASTER from adding its VIPs.
 const BLOCKS_VIPS: &str = ", so the VIPs are down";
-const REFUSAL_REMEDY: &str = "Repair the service's stop action or raise its `stop_timeout`. Then run \
-    `vrrpd service NAME cleanup`, which lets the other node take over.";
 const REMOVED_REMEDY: &str = "If a service still runs with its previous settings, stop it by hand. Then run \
     `vrrpd service NAME cleanup` with the name of the `vrrp_takeover`.";
 
@@ -61,7 +59,12 @@ impl ServiceView<'_> {
 
         let problem =
             Problem::with_secrets(Code::ServiceStopFailed, ObjectKind::Service, name, failure.at, &cause);
-        Some(problem.with_severity(Severity::Warning).with_remedy(REFUSAL_REMEDY))
+        let remedy = format!(
+            "Repair the service's stop action or raise its `stop_timeout`. Then run `vrrpd service {} cleanup`, \
+             which lets the other node take over.",
+            quote(name).as_deref().unwrap_or("NAME")
+        );
+        Some(problem.with_severity(Severity::Warning).with_remedy(&remedy))
     }
 
     /// Returns the problem of an unmanaged service. `author` names the operator and the reason.
