@@ -69,6 +69,8 @@ pub struct NameWish {
 impl OwnInterface {
     /// Default of `vmac_prefix`.
     pub const PREFIX: &str = "vrrp";
+    /// The start of every address that [`Self::virtual_mac`] returns.
+    pub const VIRTUAL_MAC_PREFIX: [u8; 4] = [0, 0, 0x5e, 0];
 
     /// Returns the interface names to try, in order: the configured name, `vrrp.51`, `vrrp6.51` for IPv6,
     /// `vrrp1.51`, `vrrp2.51` and so on. The prefix is truncated to fit.

@@ -5,18 +5,22 @@ use std::sync::Arc;
 
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
+use super::masters::AdvertSender;
 use super::signal::{OutgoingSignal, Signal};
 use super::target::DrainTarget;
 use super::warning::DrainWarning;
 use crate::vrrp::InstanceId;
 
-/// The node to which a master forwards segments.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NextHop {
-    /// The source address of the predecessor's adverts.
-    Address(IpAddr),
-    /// The MAC address in the rules that a previous VRRP process has installed.
-    Installed(MacAddr),
+/// What the drains request from the engine.
+#[derive(Debug)]
+pub(crate) enum DrainEffect {
+    Perform(InstanceId, DrainAction),
+    /// Count the connections. The result is [`DrainEvent::Counted`].
+    Count(Vec<CountTarget>),
+    /// Announce each VIP once, if the instance is MASTER.
+    Announce(InstanceId),
+    /// Run `notify_drain`.
+    Notify(InstanceId),
 }
 
 /// An action for one instance. It is performed in order with the instance's other actions.
@@ -32,7 +36,9 @@ pub enum DrainAction {
     /// rules. The result is [`DrainEvent::Forwarding`] or [`DrainEvent::NotForwarding`].
     Forward {
         target: Arc<DrainTarget>,
-        to: NextHop,
+        to: MacAddr,
+        /// Whether a previous VRRP process has installed the rules.
+        is_resumed: bool,
         until: Instant,
         /// Whether this node was still draining, so that it probably has connections already.
         was_draining: bool,
@@ -57,6 +63,9 @@ pub enum DrainAction {
     Reset(Arc<DrainTarget>),
     /// Send a signal at once.
     Signal(OutgoingSignal),
+    /// Send a signal when the resets have left and the instance's earlier actions are complete. The successor then
+    /// announces the VIPs, which must follow this node's last segment.
+    SignalAfterResets(OutgoingSignal),
 }
 
 /// What the kernel can do for a master that forwards.
@@ -80,16 +89,13 @@ pub enum DrainEvent {
     Forwarding {
         instance: InstanceId,
         until: Instant,
-        to: MacAddr,
         /// Whether they drop the segments until [`DrainAction::ConfirmForwarding`], as those of a gateway do.
         needs_confirmation: bool,
     },
-    /// The [`DrainAction::Forward`] with this `until` has failed, or has been undone. `to` is the predecessor, unless
-    /// that is unreachable.
+    /// The [`DrainAction::Forward`] with this `until` has failed, or has been undone.
     NotForwarding {
         instance: InstanceId,
         until: Instant,
-        to: Option<MacAddr>,
     },
     /// The [`DrainAction::Keep`] with this `until` has failed.
     NotKept {
@@ -98,6 +104,8 @@ pub enum DrainEvent {
     },
     /// A signal for this host has arrived on the interface.
     Signal(IfIndex, Signal),
+    /// Adverts arrive from a new source address, or in frames from a new MAC address.
+    AdvertSender(AdvertSender),
     /// The node that has taken over these VIPs reports that it does not have `drain_connections`.
     SuccessorLacksKeyword(Vec<IpAddr>),
     /// The shutdown must not wait for drains. They end at once, and no other begins.

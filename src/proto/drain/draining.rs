@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-use super::action::{ConnectionCount, CountTarget, DrainAction};
+use super::action::{ConnectionCount, CountTarget, DrainAction, DrainEffect};
 use super::forwarding::ANSWER_TIMEOUT;
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::DrainStatus;
 use super::warning::DrainWarning;
-use crate::engine::Action;
 
 /// How long before the kernel ends a drain its connections are reset, which needs the VIPs as source addresses.
 pub(super) const RESET_MARGIN: Duration = Duration::from_millis(250);
@@ -18,6 +17,8 @@ pub(super) const RESET_MARGIN: Duration = Duration::from_millis(250);
 const SETTLE_TIME: Duration = Duration::from_millis(500);
 /// How long after the successor's priority 0 a shutdown waits for its next advert, which follows in an election call.
 const RESIGNATION_MARGIN: Duration = Duration::from_millis(250);
+/// How long after its last query the successor is assumed to have stopped forwarding.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The drain of one instance.
 #[derive(Debug)]
@@ -36,6 +37,8 @@ pub(super) struct Drain {
     is_notify_pending: bool,
     /// The successor's latest query.
     query: Option<Signal>,
+    /// When that query arrived.
+    queried_at: Instant,
     connections: Option<u64>,
     /// The warnings of the latest count.
     found: Vec<DrainWarning>,
@@ -54,7 +57,7 @@ impl Drain {
         settings: DrainSettings,
         until: Instant,
         successor_timeout: Option<Duration>,
-        out: &mut Vec<Action>,
+        out: &mut Vec<DrainEffect>,
     ) -> Self {
         let target = settings.target();
         out.push(settings.action(DrainAction::Keep { target: target.clone(), until }));
@@ -68,25 +71,27 @@ impl Drain {
             settled_at: successor_timeout.is_none().then_some(now + SETTLE_TIME),
             is_notify_pending: true,
             query: None,
+            queried_at: now,
             connections: None,
             found: Vec::new(),
         }
     }
 
     /// Removes the drain from the kernel.
-    pub(super) fn release(&self, out: &mut Vec<Action>) {
+    pub(super) fn release(&self, out: &mut Vec<DrainEffect>) {
         out.push(self.settings.action(DrainAction::Release(self.settings.target().clone())));
         out.push(self.settings.action(DrainAction::StopDroppingRefusals));
     }
 
     /// Ends the drain while another node may be MASTER, and lets that node stop forwarding.
-    pub(super) fn end(self, resets: bool, out: &mut Vec<Action>) {
+    pub(super) fn end(self, resets: bool, out: &mut Vec<DrainEffect>) {
         if resets {
             out.push(self.settings.action(DrainAction::Reset(self.settings.target().clone())));
         }
         self.release(out);
         if let Some(query) = self.query {
-            out.push(self.settings.signal(query.sender, query.cookie, SignalKind::NotDraining));
+            let answer = self.settings.endpoint().answer(query, SignalKind::NotDraining);
+            out.push(self.settings.action(DrainAction::SignalAfterResets(answer)));
         }
     }
 
@@ -143,10 +148,16 @@ impl Drain {
 
     pub(super) fn record_query(&mut self, now: Instant, query: Signal) {
         self.query = Some(query);
+        self.queried_at = now;
         // The successor's first advert may have been lost.
         if self.settled_at.is_none() {
             self.record_master(now, self.settings.master_down_interval());
         }
+    }
+
+    /// Whether `signal` is from the node that has been sending queries, if any has.
+    pub(super) fn is_from_successor(&self, signal: Signal) -> bool {
+        self.query.is_none_or(|query| query.cookie == signal.cookie)
     }
 
     pub(super) fn answer(&self) -> SignalKind {
@@ -178,12 +189,23 @@ impl Drain {
         let mut found = self.found.clone();
         found.retain(|warning| !(continues_source_nat && matches!(warning, DrainWarning::SourceNat(_))));
 
-        let is_query_overdue =
-            self.query.is_none() && self.settled_at.is_some_and(|at| at + ANSWER_TIMEOUT <= now);
-        if is_query_overdue && self.connections > Some(0) {
-            found.push(DrainWarning::Unconfirmed);
+        if self.connections > Some(0) {
+            found.extend(self.missing_query(now));
         }
         found.into_iter().min_by_key(|warning| warning.is_partial())
+    }
+
+    /// Whether the successor has sent a query recently.
+    pub(super) fn is_queried(&self, now: Instant) -> bool {
+        self.query.is_some() && now < self.queried_at + QUERY_TIMEOUT
+    }
+
+    fn missing_query(&self, now: Instant) -> Option<DrainWarning> {
+        if self.query.is_some() {
+            (!self.is_queried(now)).then_some(DrainWarning::NoLongerForwarded)
+        } else {
+            (self.settled_at? + ANSWER_TIMEOUT <= now).then_some(DrainWarning::Unconfirmed)
+        }
     }
 
     pub(super) fn limit(&self) -> Limit {

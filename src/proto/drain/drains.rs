@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::config::DrainScope;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{IfIndex, Instant};
 
-use super::action::{ConnectionCount, DrainAction, DrainEvent, KernelSupport, NextHop};
+use super::action::{ConnectionCount, DrainAction, DrainEffect, DrainEvent, KernelSupport};
 use super::draining::{Drain, RESET_MARGIN};
-use super::forwarding::Forwarding;
+use super::endpoint::Endpoint;
+use super::forwarding::{Forwarding, Predecessor};
+use super::masters::{HeardAdvert, Masters};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainStatus, SavedDrain};
 use super::warning::DrainWarning;
-use crate::engine::Action;
 use crate::vrrp::InstanceId;
 
 /// For how long after an expected takeover its chains stay, because the rest of a sync group may be due later.
@@ -32,6 +33,10 @@ const MAX_PAUSE: Duration = Duration::from_millis(1500);
 pub(crate) struct Drains {
     drains: BTreeMap<InstanceId, Drain>,
     forwardings: BTreeMap<InstanceId, Forwarding>,
+    /// The cookies of the forwardings whose predecessor has not yet said that its drain is over. That may follow the
+    /// end of the forwarding.
+    awaited_ends: BTreeMap<InstanceId, u32>,
+    masters: Masters,
     warnings: BTreeMap<InstanceId, ShownWarning>,
     /// The instances that have given up their drain before the successor's first query, each with the time until which a
     /// shutdown waits to answer it. The successor would otherwise forward for seconds.
@@ -64,7 +69,7 @@ impl Drains {
     }
 
     /// Returns the action that prepares the host for a takeover from a predecessor `at` that time.
-    pub(crate) fn prepare_takeover(&self, settings: &DrainSettings, at: Instant) -> Option<Action> {
+    pub(crate) fn prepare_takeover(&self, settings: &DrainSettings, at: Instant) -> Option<DrainEffect> {
         let action =
             DrainAction::Prepare { target: settings.target().clone(), until: at + PREPARATION_MARGIN };
         self.is_supported().then(|| settings.action(action))
@@ -77,8 +82,8 @@ impl Drains {
         now: Instant,
         settings: DrainSettings,
         predecessor: Option<IpAddr>,
-        out: &mut Vec<Action>,
-    ) -> Vec<Action> {
+        out: &mut Vec<DrainEffect>,
+    ) -> Vec<DrainEffect> {
         let id = settings.id();
         self.warnings.remove(&id);
         self.unanswered.remove(&id);
@@ -90,12 +95,30 @@ impl Drains {
             drain.release(&mut after_vips);
         }
 
-        // Even a kernel without the rules resolves the predecessor, which can then be told not to drain.
-        if let Some(predecessor) = predecessor {
-            let (to, until) = (NextHop::Address(predecessor), now + settings.time());
-            self.forwardings.insert(id, Forwarding::begin(settings, to, until, drain.is_some(), out));
+        // Even a kernel without the rules begins, so that the predecessor is told not to drain.
+        if let Some(address) = predecessor {
+            match self.masters.mac(settings.target().interface(), address) {
+                Some(mac) => {
+                    let (to, until) = (Predecessor { mac, address: Some(address) }, now + settings.time());
+                    self.add_forwarding(
+                        id,
+                        Forwarding::begin(now, settings, to, until, drain.is_some(), out),
+                    );
+                }
+                None => warn!(
+                    instance = %settings.name(),
+                    "cannot forward TCP connections to {address}, because it has not told its MAC address: it lacks \
+                     `drain_connections`, or is not on the link of {}",
+                    settings.target().interface_name()
+                ),
+            }
         }
         after_vips
+    }
+
+    fn add_forwarding(&mut self, id: InstanceId, forwarding: Forwarding) {
+        self.awaited_ends.insert(id, forwarding.cookie());
+        self.forwardings.insert(id, forwarding);
     }
 
     /// Begins the drain of an instance that is about to remove its VIPs. `successor_timeout` is set if no other node
@@ -105,8 +128,8 @@ impl Drains {
         now: Instant,
         settings: DrainSettings,
         successor_timeout: Option<Duration>,
-        out: &mut Vec<Action>,
-    ) -> Vec<Action> {
+        out: &mut Vec<DrainEffect>,
+    ) -> Vec<DrainEffect> {
         let until = (now + settings.time()).min(self.stop_deadline.unwrap_or(Instant::MAX));
         if until <= now + RESET_MARGIN {
             return self.reset(&settings, out);
@@ -124,7 +147,7 @@ impl Drains {
 
     /// Resets the connections of an instance that is about to remove its VIPs without a drain, which frees the clients
     /// that only wait for a reply. Returns the actions that must follow the removal.
-    pub(crate) fn reset(&mut self, settings: &DrainSettings, out: &mut Vec<Action>) -> Vec<Action> {
+    pub(crate) fn reset(&mut self, settings: &DrainSettings, out: &mut Vec<DrainEffect>) -> Vec<DrainEffect> {
         if self.is_supported() {
             out.push(settings.action(DrainAction::Reset(settings.target().clone())));
         }
@@ -134,8 +157,9 @@ impl Drains {
     }
 
     /// Ends an instance's drain and forwarding, because it no longer has the keyword.
-    pub(crate) fn cancel(&mut self, id: InstanceId, out: &mut Vec<Action>) {
+    pub(crate) fn cancel(&mut self, id: InstanceId, out: &mut Vec<DrainEffect>) {
         let why = "the configuration has changed";
+        self.awaited_ends.remove(&id);
         self.stop_forwarding(id, why, out);
         self.end_drain(id, why, out);
     }
@@ -147,7 +171,7 @@ impl Drains {
         settings: DrainSettings,
         is_master: bool,
         saved: &[SavedDrain],
-        out: &mut Vec<Action>,
+        out: &mut Vec<DrainEffect>,
     ) {
         // Only a master forwards, and only another instance drains.
         let fits = |saved: &&SavedDrain| saved.forwards_to.is_some() == is_master;
@@ -158,9 +182,8 @@ impl Drains {
         };
 
         if let Some(mac) = saved.forwards_to {
-            let id = settings.id();
-            let forwarding = Forwarding::begin(settings, NextHop::Installed(mac), saved.until, false, out);
-            self.forwardings.insert(id, forwarding);
+            let (id, to) = (settings.id(), Predecessor { mac, address: None });
+            self.add_forwarding(id, Forwarding::begin(now, settings, to, saved.until, false, out));
         } else {
             info!(instance = %settings.name(), "continuing the drain of the previous VRRP process");
             let mut drain = Drain::begin(now, settings, saved.until, None, out);
@@ -193,7 +216,7 @@ impl Drains {
 
     /// Ends a drain, and resets the remaining connections. Even after a count of 0, a client with an outdated neighbor
     /// cache may have connected. `why` is for the log.
-    fn end_drain(&mut self, id: InstanceId, why: &str, out: &mut Vec<Action>) {
+    fn end_drain(&mut self, id: InstanceId, why: &str, out: &mut Vec<DrainEffect>) {
         let Some(drain) = self.drains.remove(&id) else { return };
         info!(instance = %drain.settings().name(), "the drain has ended, because {why}");
         self.stop_forwarding(id, "this node has left MASTER", out);
@@ -201,7 +224,7 @@ impl Drains {
     }
 
     /// Ends a drain that would be useless or harmful, and leaves its connections as they would be without the keyword.
-    fn give_up(&mut self, id: InstanceId, warning: DrainWarning, out: &mut Vec<Action>) {
+    fn give_up(&mut self, id: InstanceId, warning: DrainWarning, out: &mut Vec<DrainEffect>) {
         let Some(drain) = self.drains.remove(&id) else { return };
         self.warn(drain.settings(), warning, drain.until());
         if let Some(deadline) = drain.first_query_deadline() {
@@ -218,7 +241,7 @@ impl Drains {
         self.warnings.insert(settings.id(), ShownWarning { warning, until });
     }
 
-    fn stop_forwarding(&mut self, id: InstanceId, why: &str, out: &mut Vec<Action>) {
+    fn stop_forwarding(&mut self, id: InstanceId, why: &str, out: &mut Vec<DrainEffect>) {
         if let Some(forwarding) = self.forwardings.remove(&id) {
             forwarding.end(why, out);
         }
@@ -245,29 +268,63 @@ impl Drains {
         }
     }
 
-    /// Handles a signal for an instance. Returns the answer, if it needs one.
+    /// Whether the adverts from `address` need not be passed to [`Self::locate_master`].
+    pub(crate) fn knows_master(&self, interface: IfIndex, address: IpAddr) -> bool {
+        self.masters.is_known(interface, address)
+    }
+
+    /// Asks the sender of an advert for its MAC address, unless that is known.
+    pub(crate) fn locate_master(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        own: Endpoint,
+        advert: HeardAdvert,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if let Some(request) = self.masters.record_advert(now, own, advert) {
+            out.push(DrainEffect::Perform(id, DrainAction::Signal(request)));
+        }
+    }
+
+    /// Handles a signal for an instance, and answers it.
     pub(crate) fn receive(
         &mut self,
         now: Instant,
         id: InstanceId,
+        own: Endpoint,
         is_master: bool,
         signal: Signal,
-        out: &mut Vec<Action>,
-    ) -> Option<SignalKind> {
+        out: &mut Vec<DrainEffect>,
+    ) {
         match signal.kind {
             // A master may be about to yield. If it has taken the VIPs back instead, its connections still need the
             // forwarding until all clients have moved.
             SignalKind::Query { .. } if is_master => {}
-            SignalKind::Query { .. } => return Some(self.answer_query(now, id, signal, out)),
+            SignalKind::Query { .. } => {
+                let action = match self.answer_query(now, id, signal, out) {
+                    kind @ SignalKind::NotDraining => {
+                        DrainAction::SignalAfterResets(own.answer(signal, kind))
+                    }
+                    kind => DrainAction::Signal(own.answer(signal, kind)),
+                };
+                out.push(DrainEffect::Perform(id, action));
+            }
             SignalKind::CannotForward => {
-                self.give_up(id, DrainWarning::SuccessorCannotForward, out);
-                self.unanswered.remove(&id);
+                if self.drains.get(&id).is_none_or(|drain| drain.is_from_successor(signal)) {
+                    self.give_up(id, DrainWarning::SuccessorCannotForward, out);
+                    self.unanswered.remove(&id);
+                }
             }
             SignalKind::Examining | SignalKind::Draining | SignalKind::NotDraining => {
                 self.record_answer(now, id, signal, out)
             }
+            SignalKind::AddressRequest => {
+                let reply = own.answer(signal, SignalKind::AddressReply);
+                out.push(DrainEffect::Perform(id, DrainAction::Signal(reply)));
+            }
+            SignalKind::AddressReply => self.masters.record_reply(own.interface(), signal),
         }
-        None
     }
 
     fn answer_query(
@@ -275,7 +332,7 @@ impl Drains {
         now: Instant,
         id: InstanceId,
         query: Signal,
-        out: &mut Vec<Action>,
+        out: &mut Vec<DrainEffect>,
     ) -> SignalKind {
         self.unanswered.remove(&id);
         if let Some(drain) = self.drains.get_mut(&id) {
@@ -285,26 +342,30 @@ impl Drains {
         self.drains.get(&id).map_or(SignalKind::NotDraining, Drain::answer)
     }
 
-    fn record_answer(&mut self, now: Instant, id: InstanceId, answer: Signal, out: &mut Vec<Action>) {
-        let Some(forwarding) = self.forwardings.get_mut(&id) else { return };
-        if !forwarding.accepts(&answer) {
-            return;
-        }
-        match answer.kind {
-            SignalKind::Draining => forwarding.confirm(now, out),
-            SignalKind::Examining => forwarding.confirm_provisionally(now),
-            _ => self.stop_forwarding(id, "the previous master is not draining", out),
+    fn record_answer(&mut self, now: Instant, id: InstanceId, answer: Signal, out: &mut Vec<DrainEffect>) {
+        let is_awaited = self.awaited_ends.get(&id) == Some(&answer.cookie);
+        if is_awaited && answer.kind == SignalKind::NotDraining {
+            self.awaited_ends.remove(&id);
+            self.stop_forwarding(id, "the previous master is not draining", out);
+            // A network that learns addresses from IP packets has last seen the VIPs at the predecessor.
+            out.push(DrainEffect::Announce(id));
+        } else if let Some(forwarding) = self.forwardings.get_mut(&id) {
+            if is_awaited {
+                forwarding.confirm(now, answer, out);
+            } else {
+                forwarding.report_stray(answer);
+            }
         }
     }
 
     /// Gives a drain up, or warns about it, if what is now known requires that.
-    fn review(&mut self, now: Instant, id: InstanceId, out: &mut Vec<Action>) {
+    fn review(&mut self, now: Instant, id: InstanceId, out: &mut Vec<DrainEffect>) {
         let Some(drain) = self.drains.get(&id) else { return };
         let shown = self.warning(id);
         match drain.warning(now, self.support == KernelSupport::Full) {
             Some(warning) if !warning.is_partial() => self.give_up(id, warning, out),
             Some(warning) if shown.is_none() => self.warn(&drain.settings().clone(), warning, drain.until()),
-            None if shown == Some(DrainWarning::Unconfirmed) && drain.first_query_deadline().is_none() => {
+            None if shown == Some(DrainWarning::NoLongerForwarded) && drain.is_queried(now) => {
                 self.warnings.remove(&id);
             }
             Some(_) | None => {}
@@ -315,23 +376,23 @@ impl Drains {
 /// Results and timers.
 impl Drains {
     /// Handles any event but [`DrainEvent::Signal`], whose instance the caller must find for [`Self::receive`].
-    pub(crate) fn handle(&mut self, now: Instant, event: DrainEvent, out: &mut Vec<Action>) {
+    pub(crate) fn handle(&mut self, now: Instant, event: DrainEvent, out: &mut Vec<DrainEffect>) {
         match event {
             DrainEvent::Supported(support) => self.support = support,
             DrainEvent::Counted(counts) => self.record_counts(now, counts, out),
-            DrainEvent::Forwarding { instance, until, to, needs_confirmation } => {
+            DrainEvent::Forwarding { instance, until, needs_confirmation } => {
                 if let Some(forwarding) =
                     self.forwardings.get_mut(&instance).filter(|one| one.until() == until)
                 {
-                    forwarding.record_rules(now, to, needs_confirmation);
+                    forwarding.record_rules(now, needs_confirmation);
                     forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
                 }
             }
-            DrainEvent::NotForwarding { instance, until, to } => {
+            DrainEvent::NotForwarding { instance, until } => {
                 if self.forwardings.get(&instance).is_some_and(|forwarding| forwarding.until() == until)
                     && let Some(forwarding) = self.forwardings.remove(&instance)
                 {
-                    forwarding.fail(to, out);
+                    forwarding.fail(out);
                 }
             }
             DrainEvent::NotKept { instance, until } => {
@@ -349,11 +410,12 @@ impl Drains {
                 self.unanswered.clear();
                 self.due(now, out);
             }
+            DrainEvent::AdvertSender(sender) => self.masters.record_sender(sender),
             DrainEvent::Signal(..) => {}
         }
     }
 
-    fn record_counts(&mut self, now: Instant, counts: Vec<ConnectionCount>, out: &mut Vec<Action>) {
+    fn record_counts(&mut self, now: Instant, counts: Vec<ConnectionCount>, out: &mut Vec<DrainEffect>) {
         let Counting::RunningSince(started) = self.counting else { return };
         self.counting =
             Counting::DueAt(now + (now.since(started) * PAUSE_PER_COUNT).clamp(MIN_PAUSE, MAX_PAUSE));
@@ -382,8 +444,8 @@ impl Drains {
         ])
     }
 
-    /// Runs the expired timers. Returns the instances whose `notify_drain` script is now due.
-    pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<Action>) -> Vec<InstanceId> {
+    /// Runs the expired timers.
+    pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         self.end_expired_drains(now, out);
         self.end_expired_forwardings(now, out);
         for forwarding in self.forwardings.values_mut() {
@@ -392,21 +454,19 @@ impl Drains {
         self.warnings.retain(|_, shown| now < shown.until);
         self.unanswered.retain(|_, until| now < *until);
         self.count_if_due(now, out);
-        self.take_due_notifications(now)
+        self.notify_if_due(now, out);
     }
 
-    fn take_due_notifications(&mut self, now: Instant) -> Vec<InstanceId> {
-        let mut ids = Vec::new();
+    fn notify_if_due(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         for (id, drain) in &mut self.drains {
             if drain.notify_at().is_some_and(|at| at <= now) {
                 drain.record_notified();
-                ids.push(*id);
+                out.push(DrainEffect::Notify(*id));
             }
         }
-        ids
     }
 
-    fn end_expired_drains(&mut self, now: Instant, out: &mut Vec<Action>) {
+    fn end_expired_drains(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         let mut expired = Vec::new();
         for (id, drain) in &self.drains {
             let limit = drain.limit();
@@ -419,7 +479,7 @@ impl Drains {
         }
     }
 
-    fn end_expired_forwardings(&mut self, now: Instant, out: &mut Vec<Action>) {
+    fn end_expired_forwardings(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         let mut expired = Vec::new();
         for (id, forwarding) in &self.forwardings {
             if let Some(why) = forwarding.expiry(now) {
@@ -433,13 +493,13 @@ impl Drains {
         }
     }
 
-    fn count_if_due(&mut self, now: Instant, out: &mut Vec<Action>) {
+    fn count_if_due(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         if matches!(self.counting, Counting::DueAt(at) if at <= now) {
             if self.drains.is_empty() {
                 self.counting = Counting::Idle;
             } else {
                 self.counting = Counting::RunningSince(now);
-                out.push(Action::CountConnections(self.drains.values().map(Drain::count_target).collect()));
+                out.push(DrainEffect::Count(self.drains.values().map(Drain::count_target).collect()));
             }
         }
     }

@@ -1,15 +1,15 @@
 //! The new master's part: it forwards for as long as its predecessor answers that it drains.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::units::{Instant, MacAddr};
+use vrrpd_model::units::{Family, Instant, MacAddr};
 
-use super::action::{DrainAction, NextHop};
+use super::action::{DrainAction, DrainEffect};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::DrainStatus;
-use crate::engine::Action;
 
 /// How long a master forwards without an answer. That covers a restart of the predecessor's VRRP process, and ends
 /// before a client's retransmission at 3 s.
@@ -21,56 +21,87 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The node to which a master forwards.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Predecessor {
+    pub(super) mac: MacAddr,
+    /// The source address of its adverts; `None` if a previous VRRP process has begun the forwarding.
+    pub(super) address: Option<IpAddr>,
+}
+
 /// The forwarding of one instance.
 #[derive(Debug)]
 pub(super) struct Forwarding {
     settings: DrainSettings,
-    to: NextHop,
+    to: Predecessor,
     until: Instant,
-    /// `None` until the rules are installed, which can take seconds on a busy host.
-    queries: Option<Queries>,
+    /// One for each family of the VIPs.
+    queries: Vec<Queries>,
+    /// Installing the rules can take seconds on a busy host. The predecessor gets queries meanwhile, but no time limit.
+    has_rules: bool,
     /// Whether the rules drop the segments, until the predecessor has found that its drain does no harm.
     needs_confirmation: bool,
+    /// Whether the predecessor has answered.
+    is_answered: bool,
     has_logged_stray_answer: bool,
 }
 
+/// The queries that take the path of the segments of one family.
 #[derive(Clone, Copy, Debug)]
 struct Queries {
-    to: MacAddr,
+    family: Family,
     next_at: Instant,
-    /// The time of the last answer, or else of the first query.
+    /// The time of the last answer, or else of the installation of the rules.
     confirmed_at: Instant,
-}
-
-impl Queries {
-    fn timeout_at(self) -> Instant {
-        self.confirmed_at + ANSWER_TIMEOUT
-    }
 }
 
 impl Forwarding {
     pub(super) fn begin(
+        now: Instant,
         settings: DrainSettings,
-        to: NextHop,
+        to: Predecessor,
         until: Instant,
         was_draining: bool,
-        out: &mut Vec<Action>,
+        out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let target = settings.target().clone();
-        out.push(settings.action(DrainAction::Forward { target, to, until, was_draining }));
-        Self { settings, to, until, queries: None, needs_confirmation: false, has_logged_stray_answer: false }
+        let (target, is_resumed) = (settings.target().clone(), to.address.is_none());
+        let mut queries = Vec::new();
+        for family in [Family::V4, Family::V6] {
+            if target.vips().iter().any(|vip| Family::of(*vip) == family) {
+                queries.push(Queries { family, next_at: now + MIN_RETRY_INTERVAL, confirmed_at: now });
+            }
+        }
+
+        out.push(settings.action(DrainAction::Forward {
+            target,
+            to: to.mac,
+            is_resumed,
+            until,
+            was_draining,
+        }));
+        Self {
+            settings,
+            to,
+            until,
+            queries,
+            has_rules: false,
+            needs_confirmation: false,
+            is_answered: false,
+            has_logged_stray_answer: false,
+        }
     }
 
     /// Removes the rules. `why` is for the log.
-    pub(super) fn end(self, why: &str, out: &mut Vec<Action>) {
+    pub(super) fn end(self, why: &str, out: &mut Vec<DrainEffect>) {
         info!(instance = %self.settings.name(), "stopped forwarding TCP connections, because {why}");
         out.push(self.settings.action(DrainAction::StopForwarding));
     }
 
-    /// Ends a forwarding that the host cannot perform, and has logged. The `predecessor` need not drain then.
-    pub(super) fn fail(self, predecessor: Option<MacAddr>, out: &mut Vec<Action>) {
+    /// Ends a forwarding that the host cannot perform, and has logged. The predecessor need not drain then.
+    pub(super) fn fail(self, out: &mut Vec<DrainEffect>) {
         out.push(self.settings.action(DrainAction::StopForwarding));
-        out.extend(predecessor.map(|to| self.settings.signal(to, self.cookie(), SignalKind::CannotForward)));
+        let signal = self.settings.endpoint().signal(self.to.mac, self.cookie(), SignalKind::CannotForward);
+        out.push(self.settings.action(DrainAction::Signal(signal)));
     }
 
     pub(super) fn until(&self) -> Instant {
@@ -78,85 +109,85 @@ impl Forwarding {
     }
 
     /// The lower bits of the clock differ for each forwarding, and other hosts do not know them.
-    fn cookie(&self) -> u32 {
+    pub(super) fn cookie(&self) -> u32 {
         self.until.as_nanos() as u32
     }
 
-    pub(super) fn record_rules(&mut self, now: Instant, to: MacAddr, needs_confirmation: bool) {
-        if let NextHop::Address(predecessor) = self.to {
+    pub(super) fn record_rules(&mut self, now: Instant, needs_confirmation: bool) {
+        if let Some(predecessor) = self.to.address {
             let (name, seconds) = (self.settings.name(), self.settings.time().as_secs());
             info!(instance = %name, "forwarding the TCP connections of {predecessor} for at most {seconds} s");
         }
-        self.queries = Some(Queries { to, next_at: now, confirmed_at: now });
+        for queries in &mut self.queries {
+            queries.next_at = now;
+            queries.confirmed_at = now;
+        }
+        self.has_rules = true;
         self.needs_confirmation = needs_confirmation;
     }
 
-    /// Whether `answer` belongs to this forwarding. The first one that does not is logged.
-    pub(super) fn accepts(&mut self, answer: &Signal) -> bool {
-        let is_own = answer.cookie == self.cookie();
-        if !is_own && !std::mem::replace(&mut self.has_logged_stray_answer, true) {
+    /// Logs the first answer that does not belong to this forwarding.
+    pub(super) fn report_stray(&mut self, answer: Signal) {
+        if !std::mem::replace(&mut self.has_logged_stray_answer, true) {
             warn!(
                 instance = %self.settings.name(),
                 "ignoring drain signals from {} that answer no query of this node", answer.sender
             );
         }
-        is_own
     }
 
-    /// Records the predecessor's answer that it drains.
-    pub(super) fn confirm(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if std::mem::take(&mut self.needs_confirmation) {
+    /// Records the predecessor's answer that it drains, or is still examining its connections. Segments are dropped for
+    /// no longer than they would be forwarded without any answer.
+    pub(super) fn confirm(&mut self, now: Instant, answer: Signal, out: &mut Vec<DrainEffect>) {
+        self.is_answered = true;
+        if answer.kind == SignalKind::Draining && std::mem::take(&mut self.needs_confirmation) {
             out.push(self.settings.action(DrainAction::ConfirmForwarding));
         }
-        self.extend(now);
-    }
-
-    /// Records the predecessor's answer that it is still examining its connections. Segments are dropped for no longer
-    /// than they would be forwarded without any answer.
-    pub(super) fn confirm_provisionally(&mut self, now: Instant) {
-        if !self.needs_confirmation {
-            self.extend(now);
-        }
-    }
-
-    fn extend(&mut self, now: Instant) {
-        if let Some(queries) = &mut self.queries {
+        if !self.needs_confirmation
+            && let Some(queries) = self.queries.iter_mut().find(|one| one.family == answer.query_family)
+        {
             queries.confirmed_at = now;
             queries.next_at = now + QUERY_INTERVAL;
         }
     }
 
+    fn timeout_at(&self) -> Option<Instant> {
+        let confirmed_at = self.queries.iter().map(|queries| queries.confirmed_at).min()?;
+        self.has_rules.then_some(confirmed_at + ANSWER_TIMEOUT)
+    }
+
     pub(super) fn deadline(&self) -> Instant {
-        match self.queries {
-            Some(queries) => self.until.min(queries.timeout_at()).min(queries.next_at),
-            None => self.until,
-        }
+        let next_queries = self.queries.iter().map(|queries| queries.next_at);
+        next_queries.chain(self.timeout_at()).fold(self.until, Instant::min)
     }
 
     /// Returns why the forwarding must end now, if it must.
     pub(super) fn expiry(&self, now: Instant) -> Option<&'static str> {
         if self.until <= now {
             Some("the time is up")
-        } else if self.queries.is_some_and(|queries| queries.timeout_at() <= now) {
+        } else if self.timeout_at().is_none_or(|at| now < at) {
+            None
+        } else if self.is_answered {
             Some("the previous master does not confirm a drain")
         } else {
-            None
+            Some(
+                "the previous master does not confirm a drain: it lacks `drain_connections`, or the network drops \
+                 packets with foreign source addresses, as IP source guard does",
+            )
         }
     }
 
-    pub(super) fn query_if_due(&mut self, now: Instant, has_egress_hook: bool, out: &mut Vec<Action>) {
-        let Some(queries) = self.queries.filter(|queries| queries.next_at <= now) else { return };
-        out.push(self.settings.signal(queries.to, self.cookie(), SignalKind::Query { has_egress_hook }));
-
-        let pause = now.since(queries.confirmed_at).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL);
-        self.queries = Some(Queries { next_at: now + pause, ..queries });
+    pub(super) fn query_if_due(&mut self, now: Instant, has_egress_hook: bool, out: &mut Vec<DrainEffect>) {
+        let cookie = self.cookie();
+        for queries in self.queries.iter_mut().filter(|queries| queries.next_at <= now) {
+            let query = self.settings.endpoint().query(self.to.mac, cookie, queries.family, has_egress_hook);
+            out.push(self.settings.action(DrainAction::Signal(query)));
+            queries.next_at =
+                now + now.since(queries.confirmed_at).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL);
+        }
     }
 
     pub(super) fn status(&self) -> DrainStatus {
-        let predecessor = match self.to {
-            NextHop::Address(address) => Some(address),
-            NextHop::Installed(_) => None,
-        };
-        DrainStatus::Forwarding { until: self.until, predecessor }
+        DrainStatus::Forwarding { until: self.until, predecessor: self.to.address }
     }
 }

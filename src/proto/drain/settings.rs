@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::units::{AdvertInterval, Family, MacAddr, Vrid, master_down};
+use vrrpd_model::units::{AdvertInterval, master_down};
 
-use super::action::DrainAction;
-use super::signal::{OutgoingSignal, Signal, SignalKind};
+use super::action::{DrainAction, DrainEffect};
+use super::endpoint::Endpoint;
 use super::target::DrainTarget;
-use crate::engine::Action;
 use crate::vrrp::{Election, InstanceId};
 
 /// The settings of an instance at the time of a move. A reload does not change a drain that has begun.
@@ -16,8 +15,7 @@ use crate::vrrp::{Election, InstanceId};
 pub(crate) struct DrainSettings {
     id: InstanceId,
     name: Arc<str>,
-    family: Family,
-    vrid: Vrid,
+    endpoint: Endpoint,
     target: Arc<DrainTarget>,
     time: Duration,
     has_reset_connections: bool,
@@ -26,13 +24,17 @@ pub(crate) struct DrainSettings {
 
 impl DrainSettings {
     /// Returns `None` if the instance does not have `drain_connections`.
-    pub(crate) fn new(id: InstanceId, election: &Election, target: DrainTarget) -> Option<Self> {
+    pub(crate) fn new(
+        id: InstanceId,
+        election: &Election,
+        endpoint: Endpoint,
+        target: DrainTarget,
+    ) -> Option<Self> {
         let instance = election.settings();
         Some(Self {
             id,
             name: instance.name.as_str().into(),
-            family: instance.family,
-            vrid: instance.vrid,
+            endpoint,
             target: Arc::new(target),
             time: instance.drain_connections?,
             has_reset_connections: instance.reset_connections,
@@ -71,12 +73,11 @@ impl DrainSettings {
         self.master_down_interval
     }
 
-    pub(super) fn action(&self, action: DrainAction) -> Action {
-        Action::Drain(self.id, action)
+    pub(super) fn endpoint(&self) -> Endpoint {
+        self.endpoint
     }
 
-    pub(super) fn signal(&self, to: MacAddr, cookie: u32, kind: SignalKind) -> Action {
-        let signal = Signal { sender: self.target.mac(), family: self.family, vrid: self.vrid, cookie, kind };
-        self.action(DrainAction::Signal(OutgoingSignal { interface: self.target.interface(), to, signal }))
+    pub(super) fn action(&self, action: DrainAction) -> DrainEffect {
+        DrainEffect::Perform(self.id, action)
     }
 }

@@ -1,31 +1,45 @@
-//! The messages by which a forwarding master learns whether its predecessor drains.
+//! The messages between a node that drains and its successor.
 //!
-//! A signal is a unicast ARP request, for VIPs of both families, so that no IP firewall sees it. Its sender address is
-//! 0.0.0.0 and its target is the multicast address of VRRP, so no host answers it or learns from it. The target hardware
-//! address has the content:
+//! A signal is an IP packet of protocol 253 (RFC 3692) for the multicast address of VRRP, in a frame for the peer's MAC
+//! address. No host routes or answers such a packet, and the peer reads it from a packet socket, ahead of its firewall.
+//! A query has a reserved source address, so a switch passes it exactly if it passes the forwarded segments, which have
+//! the addresses of clients. The payload is:
 //!
 //! | Byte | Content |
 //! |--|--|
-//! | 0 | The kind in the upper four bits; 0x02 for an IPv6 virtual router; 0x01, so that this is no station's address |
-//! | 1 | The VRID |
-//! | 2 to 5 | The cookie |
+//! | 0 to 3 | `DRAI` |
+//! | 4 | The kind |
+//! | 5 | The IP version of the virtual router |
+//! | 6 | The VRID |
+//! | 7 | The IP version of the query, or of the query that is answered |
+//! | 8 to 11 | The cookie |
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use pnet::packet::ip::IpNextHeaderProtocol;
+use pnet::packet::ipv4::{self, Ipv4Packet, MutableIpv4Packet};
+use pnet::packet::ipv6::{Ipv6Packet, MutableIpv6Packet};
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Vrid};
 
-/// The fixed start of a signal: Ethernet, IPv4, the lengths of their addresses, and the operation "request".
-const HEADER: [u8; 8] = [0, 1, 8, 0, 6, 4, 0, 1];
-const IS_IPV6: u8 = 0x02;
-const IS_GROUP: u8 = 0x01;
+const MAGIC: [u8; 4] = *b"DRAI";
+const PAYLOAD_LEN: u16 = 12;
+const IPV4_HEADER_LEN: u16 = 20;
+const IPV6_HEADER_LEN: u16 = 40;
+const IPV4_GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
+const IPV6_GROUP: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12);
 
 /// A message about the drain of one virtual router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Signal {
+    /// The source address of the frame.
     pub sender: MacAddr,
+    /// The source address of the packet.
+    pub source: IpAddr,
     pub family: Family,
     pub vrid: Vrid,
-    /// The successor chooses it, and the predecessor repeats it. An answer from another host or an earlier drain
+    /// The family of the query. An instance can have VIPs of both, and a switch may filter only one.
+    pub query_family: Family,
+    /// The node that asks chooses it, and the other repeats it. An answer from another host or an earlier drain
     /// therefore has no effect.
     pub cookie: u32,
     pub kind: SignalKind,
@@ -43,6 +57,10 @@ pub enum SignalKind {
     NotDraining,
     /// The predecessor drains, but may give that up when it has examined its connections.
     Examining,
+    /// A backup asks for the MAC address of the master's interface, which the adverts do not show.
+    AddressRequest,
+    /// The answer to [`Self::AddressRequest`], which is sent from that MAC address.
+    AddressReply,
 }
 
 /// A signal with its destination.
@@ -55,13 +73,15 @@ pub struct OutgoingSignal {
 
 impl SignalKind {
     /// The kinds in the order of their numbers. A signal with a later number is ignored.
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 8] = [
         Self::Query { has_egress_hook: true },
         Self::Query { has_egress_hook: false },
         Self::CannotForward,
         Self::Draining,
         Self::NotDraining,
         Self::Examining,
+        Self::AddressRequest,
+        Self::AddressReply,
     ];
 
     fn number(self) -> u8 {
@@ -72,91 +92,187 @@ impl SignalKind {
             Self::Draining => 3,
             Self::NotDraining => 4,
             Self::Examining => 5,
+            Self::AddressRequest => 6,
+            Self::AddressReply => 7,
         }
     }
 }
 
 impl Signal {
-    /// The target protocol address of every signal.
-    pub const TARGET: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
+    /// The IP protocol number of signals.
+    pub const PROTOCOL: u8 = 253;
 
-    /// Returns the ARP message, without an Ethernet header.
-    pub fn encode(&self) -> Vec<u8> {
-        let family = if self.family == Family::V6 { IS_IPV6 } else { 0 };
-        let mut message = HEADER.to_vec();
-        message.extend(self.sender.0);
-        message.extend(Ipv4Addr::UNSPECIFIED.octets());
-        message.extend([self.kind.number() << 4 | family | IS_GROUP, self.vrid.get()]);
-        message.extend(self.cookie.to_be_bytes());
-        message.extend(Self::TARGET.octets());
-        message
+    /// Returns an address that no host has: the IPv4 dummy address (RFC 7600), or one of the discard prefix (RFC 6666).
+    pub(super) fn reserved_source(family: Family) -> IpAddr {
+        match family {
+            Family::V4 => Ipv4Addr::new(192, 0, 0, 8).into(),
+            Family::V6 => Ipv6Addr::new(0x100, 0, 0, 0, 0, 0, 0, 8).into(),
+        }
     }
 
-    /// Parses an ARP message. Returns `None` unless it is a signal.
-    pub fn decode(message: &[u8]) -> Option<Self> {
-        let (sender, rest) = message.strip_prefix(&HEADER)?.split_first_chunk::<6>()?;
-        let (&[flags, vrid], rest) =
-            rest.strip_prefix(&Ipv4Addr::UNSPECIFIED.octets())?.split_first_chunk()?;
-        let (cookie, rest) = rest.split_first_chunk()?;
+    /// Returns the IP packet.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut packet = match self.source {
+            IpAddr::V4(source) => ipv4_header(source),
+            IpAddr::V6(source) => ipv6_header(source),
+        };
+        packet.extend(MAGIC);
+        packet.extend([
+            self.kind.number(),
+            version(self.family),
+            self.vrid.get(),
+            version(self.query_family),
+        ]);
+        packet.extend(self.cookie.to_be_bytes());
+        packet
+    }
+
+    /// Parses an IP packet from `sender`. Returns `None` unless it is a signal.
+    pub fn decode(sender: MacAddr, packet: &[u8]) -> Option<Self> {
+        let (source, payload) = match packet.first()? >> 4 {
+            4 => split_ipv4(packet)?,
+            6 => split_ipv6(packet)?,
+            _ => return None,
+        };
+        let (&[kind, family, vrid, query_family], rest) =
+            payload.strip_prefix(&MAGIC)?.split_first_chunk()?;
         // An answer to a multicast sender would reach other hosts.
-        if !rest.starts_with(&Self::TARGET.octets()) || flags & IS_GROUP == 0 || sender[0] & IS_GROUP != 0 {
+        if sender.0[0] & 1 != 0 {
             return None;
         }
 
         Some(Self {
-            sender: MacAddr(*sender),
-            family: if flags & IS_IPV6 == 0 { Family::V4 } else { Family::V6 },
+            sender,
+            source,
+            family: family_of(family)?,
             vrid: Vrid::new(vrid)?,
-            cookie: u32::from_be_bytes(*cookie),
-            kind: *SignalKind::ALL.get(usize::from(flags >> 4))?,
+            query_family: family_of(query_family)?,
+            cookie: u32::from_be_bytes(*rest.first_chunk()?),
+            kind: *SignalKind::ALL.get(usize::from(kind))?,
         })
     }
+}
 
-    /// Returns the answer to this signal, which has arrived on `interface`. `own_mac` is that interface's address.
-    pub(crate) fn answer(self, kind: SignalKind, interface: IfIndex, own_mac: MacAddr) -> OutgoingSignal {
-        OutgoingSignal { interface, to: self.sender, signal: Self { sender: own_mac, kind, ..self } }
+fn version(family: Family) -> u8 {
+    match family {
+        Family::V4 => 4,
+        Family::V6 => 6,
     }
+}
+
+fn family_of(version: u8) -> Option<Family> {
+    match version {
+        4 => Some(Family::V4),
+        6 => Some(Family::V6),
+        _ => None,
+    }
+}
+
+fn ipv4_header(source: Ipv4Addr) -> Vec<u8> {
+    let mut bytes = vec![0; IPV4_HEADER_LEN.into()];
+    if let Some(mut header) = MutableIpv4Packet::new(&mut bytes) {
+        header.set_version(4);
+        header.set_header_length(5);
+        header.set_total_length(IPV4_HEADER_LEN + PAYLOAD_LEN);
+        header.set_ttl(u8::MAX);
+        header.set_next_level_protocol(IpNextHeaderProtocol(Signal::PROTOCOL));
+        header.set_source(source);
+        header.set_destination(IPV4_GROUP);
+        header.set_checksum(ipv4::checksum(&header.to_immutable()));
+    }
+    bytes
+}
+
+fn ipv6_header(source: Ipv6Addr) -> Vec<u8> {
+    let mut bytes = vec![0; IPV6_HEADER_LEN.into()];
+    if let Some(mut header) = MutableIpv6Packet::new(&mut bytes) {
+        header.set_version(6);
+        header.set_payload_length(PAYLOAD_LEN);
+        header.set_next_header(IpNextHeaderProtocol(Signal::PROTOCOL));
+        header.set_hop_limit(u8::MAX);
+        header.set_source(source);
+        header.set_destination(IPV6_GROUP);
+    }
+    bytes
+}
+
+/// Returns the source address and the payload, if the header is that of a signal.
+fn split_ipv4(packet: &[u8]) -> Option<(IpAddr, &[u8])> {
+    let (header, payload) = packet.split_at_checked(IPV4_HEADER_LEN.into())?;
+    let header = Ipv4Packet::new(header)?;
+    let is_signal = header.get_header_length() == 5
+        && header.get_total_length() >= IPV4_HEADER_LEN + PAYLOAD_LEN
+        && header.get_fragment_offset() == 0
+        && header.get_next_level_protocol().0 == Signal::PROTOCOL
+        && header.get_destination() == IPV4_GROUP
+        && header.get_checksum() == ipv4::checksum(&header);
+    is_signal.then_some((header.get_source().into(), payload))
+}
+
+/// Like [`split_ipv4`].
+fn split_ipv6(packet: &[u8]) -> Option<(IpAddr, &[u8])> {
+    let (header, payload) = packet.split_at_checked(IPV6_HEADER_LEN.into())?;
+    let header = Ipv6Packet::new(header)?;
+    let is_signal = header.get_payload_length() >= PAYLOAD_LEN
+        && header.get_next_header().0 == Signal::PROTOCOL
+        && header.get_destination() == IPV6_GROUP;
+    is_signal.then_some((header.get_source().into(), payload))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::packet::neighbour::{arp_probe, gratuitous_arp};
 
     const SENDER: MacAddr = MacAddr([2, 0, 0, 0, 0, 1]);
+    const IPV4_HEADER: [u8; 20] =
+        [0x45, 0, 0, 32, 0, 0, 0, 0, 255, 253, 0x1a, 0xc6, 192, 0, 0, 8, 224, 0, 0, 18];
 
-    fn signal(kind: SignalKind) -> Signal {
-        Signal { sender: SENDER, family: Family::V6, vrid: Vrid::new(51).unwrap(), cookie: 0x0a0b_0c0d, kind }
+    fn signal(query_family: Family, kind: SignalKind) -> Signal {
+        Signal {
+            sender: SENDER,
+            source: Signal::reserved_source(query_family),
+            family: Family::V6,
+            vrid: Vrid::new(51).unwrap(),
+            query_family,
+            cookie: 0x0a0b_0c0d,
+            kind,
+        }
     }
 
     /// Nodes of different versions exchange these bytes.
     #[test]
     fn the_format_is_fixed() {
-        for (kind, flags) in SignalKind::ALL.into_iter().zip([0x03, 0x13, 0x23, 0x33, 0x43, 0x53]) {
-            let mut message = vec![0, 1, 8, 0, 6, 4, 0, 1, 2, 0, 0, 0, 0, 1, 0, 0, 0, 0];
-            message.extend([flags, 51, 10, 11, 12, 13, 224, 0, 0, 18]);
-            assert_eq!(signal(kind).encode(), message);
+        let mut ipv6_header = vec![0x60, 0, 0, 0, 0, 12, 253, 255];
+        for address in ["100::8", "ff02::12"] {
+            ipv6_header.extend(address.parse::<Ipv6Addr>().unwrap().octets());
+        }
+        for (family, version, header) in [(Family::V4, 4, &IPV4_HEADER[..]), (Family::V6, 6, &ipv6_header)] {
+            for (number, kind) in (0..).zip(SignalKind::ALL) {
+                let mut packet = [header, b"DRAI", &[number, 6, 51, version, 10, 11, 12, 13]].concat();
+                assert_eq!(signal(family, kind).encode(), packet);
 
-            // Ethernet pads the frame.
-            message.resize(46, 0);
-            assert_eq!(Signal::decode(&message), Some(signal(kind)));
+                // Ethernet pads the frame.
+                packet.resize(60, 0);
+                assert_eq!(Signal::decode(SENDER, &packet), Some(signal(family, kind)));
+            }
         }
     }
 
     #[test]
-    fn other_and_truncated_messages_are_no_signals() {
-        let valid = signal(SignalKind::Draining).encode();
-        for length in 0..valid.len() {
-            assert_eq!(Signal::decode(&valid[..length]), None);
-        }
-        // A reply, a multicast sender, a sender address, an unknown kind, VRID 0, and another target.
-        for (offset, value) in [(7, 2), (8, 3), (14, 10), (18, 0x61), (19, 0), (27, 19)] {
-            let mut message = valid.clone();
-            message[offset] = value;
-            assert_eq!(Signal::decode(&message), None, "byte {offset}");
-        }
-        for frame in [arp_probe(SENDER, Signal::TARGET), gratuitous_arp(SENDER, Signal::TARGET)] {
-            assert_eq!(Signal::decode(&frame[14..]), None);
+    fn other_and_truncated_packets_are_no_signals() {
+        for (family, header_len) in [(Family::V4, 20), (Family::V6, 40)] {
+            let valid = signal(family, SignalKind::Draining).encode();
+            for length in 0..valid.len() {
+                assert_eq!(Signal::decode(SENDER, &valid[..length]), None);
+            }
+            assert_eq!(Signal::decode(MacAddr([3, 0, 0, 0, 0, 1]), &valid), None);
+
+            // Another destination, another program's payload, an unknown kind or IP version, and VRID 0.
+            for (offset, value) in [(0, 19), (1, b'X'), (5, 8), (6, 5), (7, 0), (8, 5)] {
+                let mut packet = valid.clone();
+                packet[header_len - 1 + offset] = value;
+                assert_eq!(Signal::decode(SENDER, &packet), None, "byte {offset}");
+            }
         }
     }
 }

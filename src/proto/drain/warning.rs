@@ -28,12 +28,14 @@ pub enum DrainWarning {
     SuccessorCannotForward,
     /// The new master has sent no query.
     Unconfirmed,
+    /// The new master has stopped sending queries.
+    NoLongerForwarded,
 }
 
 impl DrainWarning {
     /// Whether the node goes on draining.
     pub fn is_partial(self) -> bool {
-        matches!(self, Self::BridgedNat(_) | Self::Unconfirmed)
+        matches!(self, Self::BridgedNat(_) | Self::NoLongerForwarded)
     }
 }
 
@@ -64,8 +66,12 @@ impl fmt::Display for DrainWarning {
                  br_netfilter cannot be drained"
             ),
             Self::Unconfirmed => f.write_str(
-                "TCP connections to this node may break, because the new master has not confirmed that it forwards \
-                 them; it may lack `drain_connections`, or run keepalived or an older vrrpd",
+                "no query of the new master arrives: the network drops packets with foreign source addresses, as IP \
+                 source guard does, or that node lacks `drain_connections`, or runs keepalived or vrrpd 1.2",
+            ),
+            Self::NoLongerForwarded => f.write_str(
+                "TCP connections to this node may break, because the new master has stopped confirming that it \
+                 forwards them; its log has the reason, such as a shorter time in its `drain_connections`",
             ),
         }
     }

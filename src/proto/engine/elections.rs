@@ -28,7 +28,7 @@ use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
 use super::vmac_wait::VmacWait;
-use crate::drain::{DrainEvent, Drains, SavedDrain};
+use crate::drain::{DrainEffect, DrainEvent, Drains, SavedDrain};
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
@@ -160,18 +160,20 @@ impl Elections {
         if let Some(drain) = drain
             && let Some(preparation) = drain.preparation(&self.instances[slot], &self.drains, cx)
         {
-            cx.out.push(preparation);
+            self.apply_drain_effects(vec![preparation], cx);
             self.is_timer_only = false;
         }
 
         let mut after_vips = Vec::new();
         if let Some(drain) = drain.filter(|_| after.0 != before.0) {
-            let unit = self.unit_health(slot);
+            let (unit, mut effects) = (self.unit_health(slot), Vec::new());
+            let instance = &self.instances[slot];
             after_vips =
-                drain.finish(&self.instances[slot], &self.instance_actions, unit, &mut self.drains, cx);
+                drain.finish(instance, &self.instance_actions, unit, &mut self.drains, cx, &mut effects);
+            self.apply_drain_effects(effects, cx);
         }
         self.forward_actions(id, cx);
-        cx.out.append(&mut after_vips);
+        self.apply_drain_effects(after_vips, cx);
         self.instances.reschedule(slot);
     }
 
@@ -387,6 +389,12 @@ impl Elections {
         let recipient = self.instances.recipient(listen, vrid, datagram, index, interfaces);
         let Recipient::Slot(slot) = recipient else { return false };
         let is_repeat = !self.groups.has_master(slot, &self.instances)
+            && !drain_transitions::is_locating(
+                &self.instances[slot],
+                datagram.source,
+                interfaces,
+                &self.drains,
+            )
             && self.instances[slot].receive_repeated(now, datagram);
         if is_repeat {
             self.instances.reschedule(slot);
@@ -405,16 +413,9 @@ impl Elections {
         self.is_timer_only = true;
         let Ok(vrid) = vrid(datagram.payload) else { return true };
         let recipient = self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces());
-        if let Recipient::Slot(slot) = recipient
-            && self.drains.needs_adverts(self.instances.id(slot))
-        {
-            let id = self.instances.id(slot);
-            drain_transitions::receive_advert(now, id, &self.instances[slot], datagram, &mut self.drains);
-            self.is_timer_only = false;
-        }
-
         match recipient {
             Recipient::Slot(slot) => {
+                self.pass_advert_to_drains(slot, datagram, cx);
                 if self.vmac_wait.includes(slot) && self.instances[slot].is_advert_of_master(now, datagram) {
                     self.vmac_wait.record_successor(slot);
                 }
@@ -448,23 +449,61 @@ impl Elections {
         self.is_timer_only
     }
 
-    pub(super) fn handle_drain_event(&mut self, event: DrainEvent, cx: &mut Environment<'_>) {
-        if let DrainEvent::Signal(interface, signal) = event {
-            drain_transitions::receive_signal(interface, signal, &self.instances, &mut self.drains, cx);
-        } else {
-            self.drains.handle(cx.now, event, cx.out);
+    fn pass_advert_to_drains(&mut self, slot: Slot, datagram: &Datagram<'_>, cx: &mut Environment<'_>) {
+        let (id, instance, mut effects) = (self.instances.id(slot), &self.instances[slot], Vec::new());
+        if self.drains.needs_adverts(id) {
+            drain_transitions::receive_advert(cx.now, id, instance, datagram, &mut self.drains);
+            self.is_timer_only = false;
         }
+        drain_transitions::locate_master(id, instance, datagram, &mut self.drains, cx, &mut effects);
+        self.is_timer_only &= effects.is_empty();
+        self.apply_drain_effects(effects, cx);
+    }
+
+    pub(super) fn handle_drain_event(&mut self, event: DrainEvent, cx: &mut Environment<'_>) {
+        let mut effects = Vec::new();
+        if let DrainEvent::Signal(interface, signal) = event {
+            drain_transitions::receive_signal(
+                interface,
+                signal,
+                &self.instances,
+                &mut self.drains,
+                cx,
+                &mut effects,
+            );
+        } else {
+            self.drains.handle(cx.now, event, &mut effects);
+        }
+        self.apply_drain_effects(effects, cx);
     }
 
     pub(super) fn run_drain_timers(&mut self, cx: &mut Environment<'_>) {
-        let to_notify = self.drains.due(cx.now, cx.out);
-        if to_notify.is_empty() {
-            return;
-        }
-        for slot in self.instances.slots_of(&to_notify) {
-            self.instances[slot].notify_drain(&mut self.instance_actions);
-            self.forward_actions(self.instances.id(slot), cx);
-            self.groups.notify_drain(slot, cx.out);
+        let mut effects = Vec::new();
+        self.drains.due(cx.now, &mut effects);
+        self.apply_drain_effects(effects, cx);
+    }
+
+    /// A change of state has neither announcements nor notifications among its effects, so the instance's own actions
+    /// may still be buffered then.
+    fn apply_drain_effects(&mut self, effects: Vec<DrainEffect>, cx: &mut Environment<'_>) {
+        for effect in effects {
+            match effect {
+                DrainEffect::Perform(id, action) => cx.out.push(Action::Drain(id, action)),
+                DrainEffect::Count(targets) => cx.out.push(Action::CountConnections(targets)),
+                DrainEffect::Announce(id) => {
+                    for slot in self.instances.slots_of(&[id]) {
+                        self.instances[slot].announce_after_drain(cx.now, &mut self.instance_actions);
+                        self.forward_actions(id, cx);
+                    }
+                }
+                DrainEffect::Notify(id) => {
+                    for slot in self.instances.slots_of(&[id]) {
+                        self.instances[slot].notify_drain(&mut self.instance_actions);
+                        self.forward_actions(id, cx);
+                        self.groups.notify_drain(slot, cx.out);
+                    }
+                }
+            }
         }
     }
 
@@ -849,11 +888,13 @@ impl Elections {
         if saved.is_empty() {
             return;
         }
+        let mut effects = Vec::new();
         for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
             if let Some(settings) = drain_settings(id, instance, cx) {
-                self.drains.resume(cx.now, settings, instance.is_master(), saved, cx.out);
+                self.drains.resume(cx.now, settings, instance.is_master(), saved, &mut effects);
             }
         }
+        self.apply_drain_effects(effects, cx);
     }
 
     fn start_instance(&mut self, slot: Slot, previous: Option<&ResumeState>, cx: &mut Environment<'_>) {
@@ -884,10 +925,13 @@ impl Elections {
                 let Removed { id, mut instance, listen } = *removed;
                 let settings = drain_settings(id, &instance, cx).filter(|_| instance.is_master());
                 instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
-                let mut after_vips = settings.map(|one| self.drains.reset(&one, cx.out)).unwrap_or_default();
+                let mut effects = Vec::new();
+                let mut after_vips =
+                    settings.map(|one| self.drains.reset(&one, &mut effects)).unwrap_or_default();
+                self.drains.cancel(id, &mut after_vips);
+                self.apply_drain_effects(effects, cx);
                 self.forward_actions(id, cx);
-                cx.out.append(&mut after_vips);
-                self.drains.cancel(id, cx.out);
+                self.apply_drain_effects(after_vips, cx);
 
                 self.impairments.remove(id);
                 self.leftover_search.end(id);
@@ -959,7 +1003,9 @@ impl Elections {
         self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
         let id = self.instances.id(slot);
         if self.drains.status(id).is_some() && drain_settings(id, &self.instances[slot], cx).is_none() {
-            self.drains.cancel(id, cx.out);
+            let mut effects = Vec::new();
+            self.drains.cancel(id, &mut effects);
+            self.apply_drain_effects(effects, cx);
         }
         // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
         self.instances.update_socket(slot, path.as_ref(), cx.out);

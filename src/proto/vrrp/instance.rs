@@ -596,6 +596,13 @@ impl Instance {
         }
     }
 
+    /// Announces a master's VIPs once, because its predecessor has sent its last segment from them.
+    pub fn announce_after_drain(&self, now: Instant, out: &mut Vec<Action>) {
+        if self.election.is_advertising() && !self.election.is_silent(now) {
+            self.vips().announce(1, out);
+        }
+    }
+
     /// Adds and announces a master's VIPs, routes and rules again after another program removed one, and logs `why`.
     pub fn restore_resources(&mut self, now: Instant, why: &str, out: &mut Vec<Action>) {
         if self.election.is_advertising() && self.election.reported_state() == State::Master {

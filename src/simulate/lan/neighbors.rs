@@ -95,6 +95,8 @@ impl NeighborTraffic<'_> {
         let destination = Station { segment, mac: outgoing.to };
         for to in 0..self.hosts.len() {
             if let Some(port) = self.hosts[to].port_of(destination)
+                && to != from
+                && self.switch.forwards_to(destination, to)
                 && self.network.reaches(segment, from, to)
             {
                 let flow = Flow::DrainSignals { from, to, vrid: outgoing.signal.vrid.get() };

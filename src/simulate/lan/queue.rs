@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
 
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 use vrrpd_proto::engine::{EtcdQuery, ScriptId};
 use vrrpd_proto::takeover::services::CallId;
 
@@ -16,8 +16,8 @@ use super::switch::Station;
 
 /// A future event for one simulated host.
 pub(super) enum Scheduled {
-    /// An advert arrives on the given interface.
-    Packet(IfIndex, Rc<Packet>),
+    /// An advert arrives on the given interface, in a frame from the given address.
+    Packet(IfIndex, Option<MacAddr>, Rc<Packet>),
     Session(BfdPacket),
     /// An ARP or neighbor discovery message of another host arrives.
     Frame(Frame),

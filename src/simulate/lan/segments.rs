@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::{Instant, MacAddr};
-use vrrpd_proto::drain::{DrainAction, DrainEvent, NextHop};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::{DrainAction, DrainEvent};
 use vrrpd_proto::engine::InstanceId;
 
 use super::host::Port;
@@ -107,12 +107,9 @@ pub(super) fn perform(
     match action {
         DrainAction::Forward { target, to, until, .. } => {
             let until = *until;
-            let Some(to) = resolve(hosts, *to) else {
-                return Some(DrainEvent::NotForwarding { instance, until, to: None });
-            };
-            let rules = Rules { target: target.clone(), forward_to: to, until: until + clock_lag };
+            let rules = Rules { target: target.clone(), forward_to: *to, until: until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
-            return Some(DrainEvent::Forwarding { instance, until, to, needs_confirmation: false });
+            return Some(DrainEvent::Forwarding { instance, until, needs_confirmation: false });
         }
         DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
         DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
@@ -130,17 +127,10 @@ pub(super) fn perform(
         }
         // The preparation covers the time that a real host needs for its rules. A simulated host is no gateway, and the
         // caller sends signals.
-        DrainAction::Prepare { .. } | DrainAction::ConfirmForwarding | DrainAction::Signal(_) => {}
+        DrainAction::Prepare { .. }
+        | DrainAction::ConfirmForwarding
+        | DrainAction::Signal(_)
+        | DrainAction::SignalAfterResets(_) => {}
     }
     None
-}
-
-/// Returns the MAC address of a predecessor that would answer ARP.
-fn resolve(hosts: &[Host], to: NextHop) -> Option<MacAddr> {
-    match to {
-        NextHop::Installed(mac) => Some(mac),
-        NextHop::Address(address) => {
-            hosts.iter().find_map(|host| host.answering_ports(address).next()?.link.mac)
-        }
-    }
 }

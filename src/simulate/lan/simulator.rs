@@ -12,6 +12,7 @@ use std::time::Duration;
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{self, Arrival, SessionAction, SessionUpdate, Sessions};
+use vrrpd_proto::drain::{AdvertSender, DrainEvent};
 use vrrpd_proto::engine::{Action, Engine, Event, Listen};
 use vrrpd_proto::track::{Outcome, RunResult};
 
@@ -275,7 +276,15 @@ impl<W: Observer> Lan<W> {
         let Some((at, host, event)) = self.queue.pop() else { return };
         self.now = self.now.max(at);
         match event {
-            Scheduled::Packet(interface, packet) => self.arrive(host, interface, &packet),
+            Scheduled::Packet(interface, mac, packet) => {
+                self.arrive(host, interface, &packet);
+                if self.hosts[host].model.global.has_drain_connections
+                    && let Some(mac) = mac
+                    && let Some(sender) = AdvertSender::new(interface, mac, &packet.datagram(Duration::ZERO))
+                {
+                    self.deliver(host, Input::Drain(DrainEvent::AdvertSender(sender)));
+                }
+            }
             Scheduled::Session(packet) => self.session_arrives(host, packet),
             Scheduled::Frame(frame) => self.frame_arrives(host, frame),
             Scheduled::ClientRequest(vip) => self.neighbor_traffic().reply_to_client(host, vip),

@@ -2,8 +2,6 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::thread;
-use std::time::Duration;
 
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use netlink_packet_route::AddressFamily;
@@ -11,42 +9,9 @@ use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
 };
 use vrrpd_host::netlink::RouteNetlinkMessage::{DelNeighbour, GetNeighbour, NewNeighbour};
-use vrrpd_model::units::{IfIndex, MacAddr};
+use vrrpd_model::units::IfIndex;
 
 use crate::kernel::netlink::Requests;
-use crate::kernel::now;
-
-const POLL_INTERVAL: Duration = Duration::from_micros(500);
-
-/// Returns the MAC address of `address` on `interface`. It blocks for at most `timeout`.
-pub(super) fn resolve(interface: IfIndex, address: IpAddr, timeout: Duration) -> io::Result<MacAddr> {
-    let mut requests = Requests::new()?;
-    let entry = message(interface, address);
-    let deadline = now() + timeout;
-    loop {
-        let is_late = now() >= deadline;
-        match look_up(&mut requests, &entry)? {
-            Resolution::Confirmed(mac) => return Ok(mac),
-            _ if is_late => {
-                return Err(io::Error::new(
-                    io::ErrorKind::TimedOut,
-                    "it does not answer ARP or neighbor discovery",
-                ));
-            }
-            Resolution::Pending => {}
-            Resolution::Unconfirmed | Resolution::Failed => {
-                // The kernel would use a stale entry for seconds before it verifies it. There may be none to delete.
-                drop(requests.perform_one(DelNeighbour(entry.clone()), 0));
-                solicit(&mut requests, &entry)?;
-                // The reply has often arrived already.
-                if let Resolution::Confirmed(mac) = look_up(&mut requests, &entry)? {
-                    return Ok(mac);
-                }
-            }
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-}
 
 /// Makes the next packet to `address` resolve it again. A static entry stays.
 pub fn forget(interface: IfIndex, address: IpAddr) {
@@ -68,21 +33,18 @@ pub fn retry_if_unanswered(interface: IfIndex, address: IpAddr) -> bool {
     match look_up(&mut requests, &entry) {
         Ok(Resolution::Pending) => true,
         Ok(Resolution::Failed) => solicit(&mut requests, &entry).is_ok(),
-        Ok(Resolution::Confirmed(_) | Resolution::Unconfirmed) | Err(_) => false,
+        Ok(Resolution::Other) | Err(_) => false,
     }
 }
 
 /// The state of a neighbor entry.
 enum Resolution {
-    /// The entry is static, or has been confirmed recently.
-    Confirmed(MacAddr),
     /// A request is under way.
     Pending,
     /// The last request has timed out.
     Failed,
-    /// There is no entry, or a stale one. A node with a VMAC makes even a new entry stale, when it probes for the
-    /// VIPs from its virtual MAC address.
-    Unconfirmed,
+    /// The entry is usable, or there is none.
+    Other,
 }
 
 fn solicit(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<()> {
@@ -108,18 +70,11 @@ fn look_up(requests: &mut Requests, entry: &NeighbourMessage) -> io::Result<Reso
     let found = match requests.get(GetNeighbour(entry.clone())) {
         Ok(NewNeighbour(found)) => found,
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(_) | Err(_) => return Ok(Resolution::Unconfirmed),
+        Ok(_) | Err(_) => return Ok(Resolution::Other),
     };
-    let mac = found.attributes.iter().find_map(|attribute| match attribute {
-        NeighbourAttribute::LinkLayerAddress(bytes) => bytes.as_slice().try_into().ok().map(MacAddr),
-        _ => None,
-    });
-    Ok(match (found.header.state, mac) {
-        (NeighbourState::Reachable | NeighbourState::Permanent | NeighbourState::Noarp, Some(mac)) => {
-            Resolution::Confirmed(mac)
-        }
-        (NeighbourState::Incomplete, _) => Resolution::Pending,
-        (NeighbourState::Failed, _) => Resolution::Failed,
-        _ => Resolution::Unconfirmed,
+    Ok(match found.header.state {
+        NeighbourState::Incomplete => Resolution::Pending,
+        NeighbourState::Failed => Resolution::Failed,
+        _ => Resolution::Other,
     })
 }

@@ -5,14 +5,17 @@
 //! | `c` | The input of the packet codec's invariants |
 //! | `p` | An IPv4 or IPv6 packet |
 //! | `v` | The fields of an advert, which gets a valid checksum, password, AH or HMAC trailer |
-//! | `a`, `n` | An ARP message, which may be a drain signal, or a neighbor discovery message |
+//! | `a`, `n` | An ARP or a neighbor discovery message |
+//! | `s` | A drain signal |
 //! | `t` | A pause in tenths of a second |
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Instant, Seconds, Vrid, WirePriority};
+use vrrpd_model::units::{
+    AdvertInterval, Centiseconds, Family, Instant, MacAddr, Seconds, Vrid, WirePriority,
+};
 use vrrpd_proto::doctor::{Examination, Observation, Shell};
 use vrrpd_proto::drain::{DrainEvent, Signal};
 use vrrpd_proto::engine::{Event, ListenTo};
@@ -39,10 +42,8 @@ pub(super) fn run(input: &[u8]) {
             (b'c', _) => vrrpd_proto::check_packet_invariants(bytes),
             (b'p', _) => host.receive(captured_datagram(bytes).or(ipv4_datagram(bytes).ok())),
             (b'v', _) => _ = send_advert(&mut host, bytes),
-            (b'a', _) => {
-                host.claim(NeighborMessage::from_arp(bytes));
-                host.signal(bytes);
-            }
+            (b'a', _) => host.claim(NeighborMessage::from_arp(bytes)),
+            (b's', _) => host.signal(bytes),
             (b'n', _) => host.claim(NeighborMessage::from_icmpv6(bytes)),
             (b't', [tenths, ..]) => host.node.advance(Duration::from_millis(100) * u32::from(tenths % 64)),
             _ => {}
@@ -79,8 +80,9 @@ impl Host {
     }
 
     fn signal(&mut self, message: &[u8]) {
-        if let Some(signal) = Signal::decode(message) {
-            assert_eq!(Signal::decode(&signal.encode()), Some(signal));
+        let sender = MacAddr([2, 0, 0, 0, 0, 2]);
+        if let Some(signal) = Signal::decode(sender, message) {
+            assert_eq!(Signal::decode(sender, &signal.encode()), Some(signal));
             self.node.handle(Event::Drain(DrainEvent::Signal(ETH0, signal)));
         }
     }

@@ -97,8 +97,14 @@ impl Backlog {
             DrainAction::Prepare { target, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Prepare { target, until }));
             }
-            DrainAction::Forward { target, to, until, was_draining } => {
-                push(DrainStep::ChangeRules(RuleChange::Forward { target, to, until, was_draining }));
+            DrainAction::Forward { target, to, is_resumed, until, was_draining } => {
+                push(DrainStep::ChangeRules(RuleChange::Forward {
+                    target,
+                    to,
+                    is_resumed,
+                    until,
+                    was_draining,
+                }));
             }
             DrainAction::ConfirmForwarding => push(DrainStep::ChangeRules(RuleChange::ConfirmForwarding)),
             DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
@@ -114,6 +120,7 @@ impl Backlog {
             }
             DrainAction::DropRefusals(target) => push(DrainStep::DropRefusals(target.vips().to_vec())),
             DrainAction::StopDroppingRefusals => push(DrainStep::DropRefusals(Vec::new())),
+            DrainAction::SignalAfterResets(signal) => push(DrainStep::Signal(signal)),
             // These run ahead of the queue.
             DrainAction::Reset(_) | DrainAction::Signal(_) => {}
         }

@@ -16,7 +16,7 @@ use vrrpd_proto::drain::{
 };
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSocket};
+use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSockets};
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
@@ -37,13 +37,14 @@ pub(super) enum DrainStep {
     Release(Vec<IpAddr>),
     /// Drop the refusals of connections to these VIPs, and no longer those to any others.
     DropRefusals(Vec<IpAddr>),
+    Signal(OutgoingSignal),
 }
 
 #[derive(Default)]
 pub(super) struct DrainExecutor {
     kept: KeptVips,
-    /// The socket stays open once it is needed, because closing it blocks for milliseconds.
-    signals: Option<SignalSocket>,
+    /// The sockets stay open once they are needed, because closing one blocks for milliseconds.
+    signals: Option<SignalSockets>,
     /// The count of connections that waits for the queued address and route changes.
     requested_count: Option<Vec<CountTarget>>,
     /// The count of connections that is running on another thread.
@@ -64,7 +65,7 @@ impl DrainExecutor {
         }
         firewall.configure_drains(has_vips_on_several_links(model));
         if self.signals.is_none() {
-            match SignalSocket::open() {
+            match SignalSockets::open() {
                 Ok(socket) => self.signals = Some(socket),
                 Err(error) => error!("cannot open the socket for drain signals, so no drain lasts: {error}"),
             }
@@ -100,6 +101,7 @@ impl DrainExecutor {
                     error!("cannot remove the routes of a drain; check `ip rule` and `ip address`: {error}");
                 }
             }
+            DrainStep::Signal(signal) => self.send(&signal),
             DrainStep::DropRefusals(vips) => {
                 let is_awaited = !vips.is_empty();
                 let ticket = firewall.set_drain_refusals(instance, vips);
@@ -222,10 +224,9 @@ async fn finish<T>(task: &mut Option<Task<io::Result<T>>>) -> io::Result<T> {
     result
 }
 
-async fn receive(socket: &mut Option<SignalSocket>) -> DrainEvent {
-    let Some(socket) = socket else { return pending().await };
-    let (interface, signal) = socket.next().await;
-    DrainEvent::Signal(interface, signal)
+async fn receive(sockets: &mut Option<SignalSockets>) -> DrainEvent {
+    let Some(sockets) = sockets else { return pending().await };
+    sockets.next().await
 }
 
 /// Returns the interfaces on which an instance has its VIPs, or the parents of those VMACs.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
-use vrrpd_proto::drain::{DrainAction, NextHop};
+use vrrpd_proto::drain::DrainAction;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen, blocked_vips};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
@@ -347,8 +347,11 @@ impl Executor {
             }
             DrainAction::Signal(signal) => self.drains.send(&signal),
             // Not queued, so that the first update of the previous process's rules includes all instances.
-            DrainAction::Forward { target, to: to @ NextHop::Installed(_), until, was_draining } => {
-                self.firewall.change_drain_rules(id, RuleChange::Forward { target, to, until, was_draining });
+            DrainAction::Forward { target, to, is_resumed: is_resumed @ true, until, was_draining } => {
+                self.firewall.change_drain_rules(
+                    id,
+                    RuleChange::Forward { target, to, is_resumed, until, was_draining },
+                );
             }
             action => self.backlog.push_drain(id, action),
         }

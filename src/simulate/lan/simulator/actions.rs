@@ -87,7 +87,7 @@ impl<W: Observer> Lan<W> {
                 self.set_lifetimes(host, *id);
             }
             Action::AnnounceByReply(vip) => self.neighbor_traffic().announce(host, vip, FrameKind::Ready, 1),
-            Action::Drain(_, DrainAction::Signal(outgoing)) => {
+            Action::Drain(_, DrainAction::Signal(outgoing) | DrainAction::SignalAfterResets(outgoing)) => {
                 self.neighbor_traffic().send_signal(host, outgoing)
             }
             Action::Drain(id, action) => {
@@ -189,7 +189,7 @@ impl<W: Observer> Lan<W> {
 
     fn send(&mut self, from: usize, sent: &Transmission) {
         let Some(port) = self.outgoing_port(from, sent) else { return };
-        let segment = port.segment;
+        let (segment, mac) = (port.segment, port.link.mac);
         if let Some(source) = port.station() {
             self.neighbor_traffic().learn(source, from);
         }
@@ -206,7 +206,7 @@ impl<W: Observer> Lan<W> {
                     WirePriority::Is(_) => Flow::Adverts { from, to, vrid },
                     WirePriority::Release => Flow::Releases { from, to, vrid },
                 };
-                self.transmit(flow, to, || Scheduled::Packet(interface, packet.clone()));
+                self.transmit(flow, to, || Scheduled::Packet(interface, mac, packet.clone()));
             }
         }
     }

@@ -10,27 +10,24 @@ use rustc_hash::FxHashSet;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::{debug, warn};
 use vrrpd_model::config::FirewallTable;
-use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr};
-use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport, NextHop};
+use vrrpd_model::units::{Family, Instant, MacAddr};
+use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
 use super::{conntrack, sockets};
-use crate::kernel::{SelectedRoute, is_forwarding_off, neighbor_cache, now, route_to};
+use crate::kernel::{SelectedRoute, is_forwarding_off, now, route_to};
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How long the predecessor may take to answer ARP or neighbor discovery. The VIPs are not added meanwhile.
-const NEIGHBOR_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A change of one instance's rules. The variants are those of [`vrrpd_proto::drain::DrainAction`].
 #[derive(Debug, PartialEq)]
 pub enum RuleChange {
     Prepare { target: Arc<DrainTarget>, until: Instant },
-    Forward { target: Arc<DrainTarget>, to: NextHop, until: Instant, was_draining: bool },
+    Forward { target: Arc<DrainTarget>, to: MacAddr, is_resumed: bool, until: Instant, was_draining: bool },
     ConfirmForwarding,
     StopForwarding,
 }
@@ -101,19 +98,16 @@ impl DrainRules {
             RuleChange::Prepare { target, until } => {
                 self.policies.prepared.insert(instance, Prepared { target, until });
             }
-            RuleChange::Forward { target, to, until, was_draining } => {
+            RuleChange::Forward { target, to, is_resumed, until, was_draining } => {
                 self.policies.prepared.remove(&instance);
-                let needs_confirmation = matches!(to, NextHop::Address(_)) && self.is_gateway(&target);
-                match self.batch.resolve(&target, to) {
-                    Some(to) if self.is_supported => {
-                        let forwarding = Forwarding { target, to, until, was_draining, needs_confirmation };
-                        self.policies.forwarding.insert(instance, forwarding);
-                        self.beginning.push(instance);
-                    }
-                    to => {
-                        self.policies.forwarding.remove(&instance);
-                        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until, to }));
-                    }
+                if self.is_supported {
+                    let needs_confirmation = !is_resumed && self.is_gateway(&target);
+                    let forwarding = Forwarding { target, to, until, was_draining, needs_confirmation };
+                    self.policies.forwarding.insert(instance, forwarding);
+                    self.beginning.push(instance);
+                } else {
+                    self.policies.forwarding.remove(&instance);
+                    self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until }));
                 }
             }
             RuleChange::ConfirmForwarding => {
@@ -161,10 +155,10 @@ impl DrainRules {
             }
         }
         for instance in std::mem::take(&mut self.beginning) {
-            if let Some(&Forwarding { until, to, needs_confirmation, .. }) =
+            if let Some(&Forwarding { until, needs_confirmation, .. }) =
                 self.policies.forwarding.get(&instance)
             {
-                let event = DrainEvent::Forwarding { instance, until, to, needs_confirmation };
+                let event = DrainEvent::Forwarding { instance, until, needs_confirmation };
                 self.report(DrainReport::Event(event));
             }
         }
@@ -242,8 +236,7 @@ impl DrainRules {
     }
 
     fn report_failure(&self, instance: InstanceId, forwarding: &Forwarding) {
-        let (until, to) = (forwarding.until, Some(forwarding.to));
-        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until, to }));
+        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until: forwarding.until }));
     }
 
     fn report(&self, report: DrainReport) {
@@ -255,29 +248,10 @@ impl DrainRules {
 /// What has been looked up for the current batch of changes, which may concern thousands of instances.
 #[derive(Default)]
 struct BatchLookups {
-    /// The MAC addresses of the predecessors; `None` for one that does not reply.
-    neighbors: HashMap<(IfIndex, IpAddr), Option<MacAddr>>,
     is_routed: HashMap<Family, bool>,
 }
 
 impl BatchLookups {
-    /// Forwarding by MAC address covers VIPs of both families. The reply also shows that the predecessor is alive and on
-    /// this link: without it nothing is forwarded, and its clients get a reset at once.
-    fn resolve(&mut self, target: &DrainTarget, to: NextHop) -> Option<MacAddr> {
-        let address = match to {
-            NextHop::Installed(mac) => return Some(mac),
-            NextHop::Address(address) => address,
-        };
-        let resolve = || match neighbor_cache::resolve(target.interface(), address, NEIGHBOR_TIMEOUT) {
-            Ok(mac) => Some(mac),
-            Err(error) => {
-                warn!("cannot forward TCP connections to {address} on {}: {error}", target.interface_name());
-                None
-            }
-        };
-        *self.neighbors.entry((target.interface(), address)).or_insert_with(resolve)
-    }
-
     /// Whether IP forwarding is on.
     fn is_routed(&mut self, family: Family) -> bool {
         *self.is_routed.entry(family).or_insert_with(|| !is_forwarding_off(family))

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use vrrpd_model::config::VrrpInstance;
-use vrrpd_model::units::MacAddr;
+use vrrpd_model::units::{IfIndex, MacAddr};
 
-use super::{at, backup, handle, link, receive_advert, started};
-use crate::drain::{DrainAction, DrainEvent, KernelSupport};
+use super::{at, backup, handle, ip, link, receive_advert, started};
+use crate::drain::{AdvertSender, DrainAction, DrainEvent, KernelSupport};
 use crate::engine::{Action, Engine, Event};
+use crate::packet::Datagram;
 use crate::track::Link;
 
 fn stops_forwarding(engine: &mut Engine, milliseconds: u64) -> bool {
@@ -22,6 +23,9 @@ fn the_predecessor_has_the_whole_timeout_to_answer_after_the_rules_are_installed
     handle(&mut engine, 0, Event::Link(eth0));
     handle(&mut engine, 0, Event::Drain(DrainEvent::Supported(KernelSupport::Full)));
     receive_advert(&mut engine, 0, 200);
+    let advert = Datagram::new(ip("10.0.0.2"), ip("224.0.0.18"), &[]);
+    let sender = AdvertSender::new(IfIndex::new(2).unwrap(), MacAddr([2, 0, 0, 0, 0, 2]), &advert).unwrap();
+    handle(&mut engine, 0, Event::Drain(DrainEvent::AdvertSender(sender)));
     receive_advert(&mut engine, 500, 0);
     let takeover = handle(&mut engine, 1_000, Event::Due);
     let instance = takeover.iter().find_map(|action| match action {
@@ -30,12 +34,8 @@ fn the_predecessor_has_the_whole_timeout_to_answer_after_the_rules_are_installed
     });
 
     assert!(!stops_forwarding(&mut engine, 4_000));
-    let installed = DrainEvent::Forwarding {
-        instance: instance.unwrap(),
-        until: at(31_000),
-        to: MacAddr([2, 0, 0, 0, 0, 2]),
-        needs_confirmation: false,
-    };
+    let installed =
+        DrainEvent::Forwarding { instance: instance.unwrap(), until: at(31_000), needs_confirmation: false };
     handle(&mut engine, 4_000, Event::Drain(installed));
     assert!(!stops_forwarding(&mut engine, 6_499));
     assert!(stops_forwarding(&mut engine, 6_500));

@@ -220,10 +220,10 @@ fn a_forged_answer_is_reported_once_and_changes_nothing() {
     let wire = Wire::new(&pair.lab.bridge, "br0");
     let forge = |kind: u8| {
         let (master, forger) = ([2, 0, 0, 0, 0, 2], [2, 0, 0, 0, 0, 0x66]);
-        let content = [0, 0, 0, 0, kind, 51, 1, 2, 3, 4, 224, 0, 0, 18];
-        wire.send(&[&master[..], &forger, &[8, 6, 0, 1, 8, 0, 6, 4, 0, 1], &forger, &content].concat());
+        let header = [0x45, 0, 0, 32, 0, 0, 0, 0, 255, 253, 0x1a, 0xc6, 192, 0, 0, 8, 224, 0, 0, 18];
+        wire.send(&[&master[..], &forger, &[8, 0], &header, b"DRAI", &[kind, 4, 51, 4, 1, 2, 3, 4]].concat());
     };
-    let (draining, not_draining) = (0x31, 0x41);
+    let (draining, not_draining) = (3, 4);
     let mut connection = pair.connect(0);
     pair.switch_over();
 

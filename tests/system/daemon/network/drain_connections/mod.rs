@@ -7,4 +7,5 @@ mod moves;
 mod notify_drain;
 mod old_master;
 mod pair;
+mod switches;
 mod warnings;

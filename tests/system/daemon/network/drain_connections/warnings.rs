@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpListener;
 
-use super::super::connections::{Connection, command};
+use super::super::connections::Connection;
 use super::pair::{KEYWORD, Pair, assert_continues, assert_refused, connect, gateways, listen, nft};
 use crate::harness::lab::Lab;
 use crate::harness::node::Program;
@@ -32,7 +32,7 @@ fn a_gateway_forwards_no_segment_before_its_predecessor_confirms_the_drain() {
     let client = connect(&pair.lab.bridge, None, "10.0.0.100:2222".parse().unwrap());
     let mut forwarded = Connection::accept(&server, client);
     let no_answers = "add table netdev site { chain in { type filter hook ingress device eth0 priority 0; \
-                      arp daddr ip 224.0.0.18 drop; }; }";
+                      ip protocol 253 drop; }; }";
     nft(&pair.lab.host(2), no_answers);
 
     pair.switch_over();
@@ -146,14 +146,22 @@ fn a_node_does_not_drain_if_nodes_shows_that_its_successor_lacks_the_keyword() {
 }
 
 #[test]
-fn a_drain_warns_if_the_new_master_sends_no_query() {
+fn a_drain_is_given_up_if_the_new_master_sends_no_query() {
     let only_first =
         |number, text: String| if number == 1 { text } else { text.replace("@vrrpd drain", "#") };
-    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &["@vrrpd drain_connections 7"], only_first);
+    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first);
+    let mut connection = pair.connect(0);
+    pair.assert_maintenance_does_not_drain("no query of the new master arrives");
+    assert_refused(&mut connection);
+}
+
+#[test]
+fn the_old_master_warns_if_its_successor_stops_forwarding_early() {
+    let shorten_second = |number, text: String| {
+        if number == 2 { text.replace("drain_connections 300", "drain_connections 1") } else { text }
+    };
+    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], shorten_second);
     let _connection = pair.connect(0);
-    let output = command(&pair.nodes[0], &["maintenance", "on", "--all"]);
-    assert!(
-        output.contains("may break, because the new master has not confirmed that it forwards"),
-        "{output}"
-    );
+    pair.switch_over();
+    pair.wait_for_status(0, "the new master has stopped confirming that it forwards them");
 }
