@@ -87,7 +87,7 @@ impl KeptVips {
     pub fn sweep(&self) -> io::Result<()> {
         let mut requests = Requests::new()?;
         for SavedDrain { vip, .. } in loopback::list()? {
-            if vip.is_ipv4() && self.contains(vip) {
+            if self.contains(vip) {
                 // The process may have been killed between adding the address and removing its route.
                 remove_kernel_route(&mut requests, vip)?;
             } else {

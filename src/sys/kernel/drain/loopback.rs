@@ -49,6 +49,7 @@ pub(super) fn remove(requests: &mut Requests, vip: IpAddr) -> io::Result<()> {
 /// Returns the addresses that a drain has added, in this process or an earlier one.
 pub(super) fn list() -> io::Result<Vec<SavedDrain>> {
     let mut request = AddressMessage::default();
+    request.header.family = route::netlink_family(Family::V4);
     request.header.index = LOOPBACK;
     let mut requests = Requests::new()?;
     requests.filter_dumps();

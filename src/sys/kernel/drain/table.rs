@@ -121,8 +121,7 @@ impl DrainTable {
         let mut messages = Vec::new();
         let mut recorded = FxHashSet::default();
         let exists = self.exists();
-        let is_usable = exists && !self.is_of_version_1_1();
-        if is_usable {
+        if exists {
             self.devices = self.list_devices()?;
             recorded = self.recorded_vips()?;
         }
@@ -134,7 +133,7 @@ impl DrainTable {
 
         // A client may have reused the port of an earlier connection for the predecessor.
         let has_old_connections = new_vips.iter().any(|vip| self.has_used(*vip));
-        if !is_usable || (has_old_connections && recorded.is_empty()) {
+        if !exists || (has_old_connections && recorded.is_empty()) {
             messages.extend(exists.then(|| self.table().delete()));
             messages.push(self.table().create());
             messages.extend(ruleset::sets(self.table()));
@@ -170,11 +169,6 @@ impl DrainTable {
             }
         }
         Ok(new_vips)
-    }
-
-    /// That version had one set of VIPs for all interfaces, and this further one.
-    fn is_of_version_1_1(&self) -> bool {
-        list_elements(self.table(), "draining_ipv4").is_ok()
     }
 
     fn has_used(&self, vip: IpAddr) -> bool {
