@@ -78,7 +78,7 @@ impl RouteTable {
             // Such a rule would match ARP requests too.
             if !self.has_rule(requests, &selector)? {
                 return Err(io::Error::other(
-                    "the kernel ignores `ipproto` in routing rules; it needs Linux 4.17",
+                    "the kernel ignores `ipproto` in routing rules; a drain needs Linux 5.0",
                 ));
             }
         }
