@@ -30,12 +30,23 @@ pub enum DrainWarning {
     Unconfirmed,
     /// The new master has stopped sending queries.
     NoLongerForwarded,
+    /// The replies from `vip` do not reach `client` over the route that the node has as a backup.
+    DeadRoute {
+        vip: IpAddr,
+        client: IpAddr,
+        router: Option<IpAddr>,
+    },
+    /// The segments for this port arrive on the interface, but not at their socket.
+    Filtered(SocketAddr),
 }
 
 impl DrainWarning {
     /// Whether the node goes on draining.
     pub fn is_partial(self) -> bool {
-        matches!(self, Self::BridgedNat(_) | Self::NoLongerForwarded)
+        matches!(
+            self,
+            Self::BridgedNat(_) | Self::NoLongerForwarded | Self::DeadRoute { .. } | Self::Filtered(_)
+        )
     }
 }
 
@@ -60,6 +71,19 @@ impl fmt::Display for DrainWarning {
             Self::SuccessorCannotForward => {
                 f.write_str("the new master cannot forward them; its log has the reason")
             }
+            Self::DeadRoute { vip, client, router } => {
+                write!(f, "TCP connections from {client} are reset, because the replies from {vip} are lost on ")?;
+                match router {
+                    Some(router) => write!(f, "the route via {router}")?,
+                    None => write!(f, "the route that `ip route get {client} from {vip}` shows")?,
+                }
+                f.write_str(", which this node uses as a backup; give every node a permanent route to the clients")
+            }
+            Self::Filtered(port) => write!(
+                f,
+                "some TCP connections to {port} are reset, because this node's firewall drops their segments; \
+                 the VIP is not a local address during a drain, so check rules such as ufw's `ufw-not-local`"
+            ),
             Self::BridgedNat(port) => write!(
                 f,
                 "TCP connections to {port} will break, because a port that NAT publishes on a bridge with \

@@ -25,6 +25,11 @@ pub(crate) const fn operation(code: u32, if_true: u8, if_false: u8, value: u32) 
     SockFilter::new(code as u16, if_true, if_false, value)
 }
 
+/// Returns the instruction that passes only the first `length` bytes of the packet.
+pub(super) const fn pass_first(length: u32) -> SockFilter {
+    operation(RETURN, 0, 0, length)
+}
+
 /// Returns an instruction that is not a conditional jump.
 pub(crate) const fn step(code: u32, value: u32) -> SockFilter {
     operation(code, 0, 0, value)

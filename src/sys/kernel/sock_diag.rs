@@ -11,6 +11,7 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use vrrpd_host::netlink::Message;
 use vrrpd_model::units::{Family, IfIndex};
 
+use super::netlink::attribute;
 use crate::os;
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
@@ -30,6 +31,12 @@ const ID_IN_REQUEST: usize = 8;
 const ID_IN_REPLY: usize = 4;
 /// Offset of the socket's inode number in a reply.
 const INODE_IN_REPLY: usize = 68;
+const ATTRIBUTES_IN_REPLY: usize = 72;
+/// `INET_DIAG_INFO`: the attribute with `struct tcp_info`, and the bit by which a request selects it.
+const TCP_INFO: u16 = 2;
+const WITH_TCP_INFO: u8 = 1 << (TCP_INFO - 1);
+/// Offset of `tcpi_segs_in` in `struct tcp_info`.
+const SEGMENTS_IN_TCP_INFO: usize = 140;
 
 /// A request, or a socket in the reply to [`DiagMessage::list`].
 #[derive(Clone, Debug)]
@@ -41,6 +48,9 @@ pub(super) struct DiagMessage {
     /// Whether no process has the socket open.
     is_orphan: bool,
     id: [u8; ID_LEN],
+    /// The optional attributes that a request selects.
+    extensions: u8,
+    received_segments: Option<u32>,
 }
 
 impl DiagMessage {
@@ -56,7 +66,26 @@ impl DiagMessage {
             states: OPEN_STATES,
             is_orphan: false,
             id: [0; ID_LEN],
+            extensions: 0,
+            received_segments: None,
         }
+    }
+
+    /// Returns the query for the socket that gets the segments from `remote` to `local` that arrive on `interface`.
+    pub(super) fn find(local: SocketAddr, remote: SocketAddr, interface: IfIndex) -> Self {
+        // A cookie with all bits set matches any socket.
+        let mut id = [0xff; ID_LEN];
+        id[0..2].copy_from_slice(&local.port().to_be_bytes());
+        id[2..4].copy_from_slice(&remote.port().to_be_bytes());
+        id[4..20].copy_from_slice(&address_field(local.ip()));
+        id[20..36].copy_from_slice(&address_field(remote.ip()));
+        id[36..40].copy_from_slice(&interface.get().to_ne_bytes());
+        Self { id, extensions: WITH_TCP_INFO, ..Self::list_unfinished(Family::of(local.ip())) }
+    }
+
+    /// Returns how many segments the socket has received. Only the reply to [`Self::find`] has that number.
+    pub(super) fn received_segments(&self) -> Option<u32> {
+        self.received_segments
     }
 
     /// Like [`Self::list`], including the connections that are being opened or closed.
@@ -114,6 +143,18 @@ impl DiagMessage {
     }
 }
 
+fn address_field(address: IpAddr) -> [u8; 16] {
+    match address {
+        IpAddr::V4(address) => (u128::from(address.to_bits()) << 96).to_be_bytes(),
+        IpAddr::V6(address) => address.octets(),
+    }
+}
+
+fn parse_received_segments(reply: &[u8]) -> Option<u32> {
+    let info = attribute(reply.get(ATTRIBUTES_IN_REPLY..)?, TCP_INFO)?;
+    Some(u32::from_ne_bytes(*info.get(SEGMENTS_IN_TCP_INFO..)?.first_chunk()?))
+}
+
 impl NetlinkSerializable for DiagMessage {
     fn message_type(&self) -> u16 {
         self.message_type
@@ -124,7 +165,7 @@ impl NetlinkSerializable for DiagMessage {
     }
 
     fn serialize(&self, buffer: &mut [u8]) {
-        buffer[..4].copy_from_slice(&[self.family, libc::IPPROTO_TCP as u8, 0, 0]);
+        buffer[..4].copy_from_slice(&[self.family, libc::IPPROTO_TCP as u8, self.extensions, 0]);
         buffer[4..ID_IN_REQUEST].copy_from_slice(&self.states.to_ne_bytes());
         buffer[ID_IN_REQUEST..][..ID_LEN].copy_from_slice(&self.id);
     }
@@ -144,6 +185,8 @@ impl NetlinkDeserializable for DiagMessage {
             states,
             is_orphan,
             id: id.unwrap_or([0; ID_LEN]),
+            extensions: 0,
+            received_segments: parse_received_segments(payload),
         })
     }
 }

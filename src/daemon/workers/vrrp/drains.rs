@@ -16,7 +16,7 @@ use vrrpd_proto::drain::{
 };
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSockets};
+use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSockets, StallWatch};
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
@@ -43,6 +43,7 @@ pub(super) enum DrainStep {
 #[derive(Default)]
 pub(super) struct DrainExecutor {
     kept: KeptVips,
+    stalls: StallWatch,
     /// The sockets stay open once they are needed, because closing one blocks for milliseconds.
     signals: Option<SignalSockets>,
     /// The count of connections that waits for the queued address and route changes.
@@ -100,6 +101,11 @@ impl DrainExecutor {
                 if let Err(error) = self.kept.release(&vips) {
                     error!("cannot remove the routes of a drain; check `ip rule` and `ip address`: {error}");
                 }
+                if self.kept.is_empty() {
+                    // Closing the packet socket would delay adverts.
+                    let stalls = std::mem::take(&mut self.stalls);
+                    drop(blocking::try_spawn(move || drop(stalls)));
+                }
             }
             DrainStep::Signal(signal) => self.send(&signal),
             DrainStep::DropRefusals(vips) => {
@@ -146,7 +152,15 @@ impl DrainExecutor {
     pub(super) fn start_count(&mut self, engine: &Engine) {
         let Some(targets) = self.requested_count.take() else { return };
         let backup_links = backup_links(engine);
-        match blocking::try_spawn(move || drain::count_connections(&targets, &backup_links)) {
+        let has_virtual_routing = has_virtual_routing(engine.model());
+        // A count can still be requested when the last drain has ended. Its packet socket must not stay open.
+        let stalls = if self.kept.is_empty() { StallWatch::default() } else { self.stalls.clone() };
+        let count = move || {
+            let mut counts = drain::count_connections(&targets, &backup_links)?;
+            stalls.examine(&targets, has_virtual_routing, &mut counts);
+            Ok(counts)
+        };
+        match blocking::try_spawn(count) {
             Ok(task) => self.count = Some(task),
             Err(error) => self.record_count(Err(error)),
         }
@@ -238,6 +252,10 @@ fn has_vips_on_several_links(model: &Model) -> bool {
     let mut links = model.instances.iter().flat_map(|instance| links_of(instance));
     let first = links.next();
     links.any(|link| Some(link) != first)
+}
+
+fn has_virtual_routing(model: &Model) -> bool {
+    model.instances.iter().any(|instance| !instance.routes.is_empty() || !instance.rules.is_empty())
 }
 
 /// Returns the links of the instances that are not MASTER, or are about to leave that state.

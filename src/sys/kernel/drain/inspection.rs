@@ -145,7 +145,7 @@ impl<'a> Inspection<'a> {
     /// this host is not.
     fn is_behind_a_vip(&mut self, server: IpAddr) -> bool {
         match self.lookups.path(None, server) {
-            Path::OnLink(interface) | Path::Router(interface) => self.backup_links.contains(&interface),
+            Path::OnLink(interface) | Path::Router(interface, _) => self.backup_links.contains(&interface),
             Path::NoRoute => true,
             Path::Local | Path::Other => false,
         }
@@ -163,15 +163,15 @@ impl<'a> Inspection<'a> {
 
         let (vip, client) = (connection.local.ip(), connection.remote.ip());
         match self.reply_path(connection) {
-            Path::OnLink(interface) | Path::Router(interface) if interface == self.target.interface() => {
+            Path::OnLink(interface) | Path::Router(interface, _) if interface == self.target.interface() => {
                 if self.verified.insert(vip) && !self.lookups.is_delivered(interface, client, vip) {
                     self.warn(DrainWarning::NotDelivered(vip));
                 }
             }
             // What is left is typically the default route of a management network.
-            Path::Router(_) if self.target.is_routed_by_master(client) => self.warn_of_lost_route(client),
+            Path::Router(..) if self.target.is_routed_by_master(client) => self.warn_of_lost_route(client),
             Path::NoRoute => self.warn_of_lost_route(client),
-            Path::OnLink(_) | Path::Router(_) | Path::Local | Path::Other => {}
+            Path::OnLink(_) | Path::Router(..) | Path::Local | Path::Other => {}
         }
     }
 

@@ -33,6 +33,10 @@ impl KeptVips {
         Ok(saved)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub fn contains(&self, vip: IpAddr) -> bool {
         self.0.contains_key(&vip)
     }

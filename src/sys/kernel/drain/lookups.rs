@@ -4,7 +4,7 @@ use std::io;
 use std::net::IpAddr;
 
 use netlink_packet_route::link::{InfoBridge, InfoData, LinkAttribute, LinkFlags, LinkInfo};
-use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
+use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType, RouteVia};
 use rustc_hash::FxHashMap;
 use vrrpd_host::netlink::RouteNetlinkMessage::{GetRoute, NewLink, NewRoute};
 use vrrpd_model::config::Prefix;
@@ -14,13 +14,13 @@ use crate::kernel::netlink::{Requests, request_link};
 use crate::kernel::{route, sysctl};
 
 /// Where this host sends the packets for an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Path {
     Local,
     /// The address is on the link of this interface.
     OnLink(IfIndex),
-    /// A router on the link of this interface gets the packets.
-    Router(IfIndex),
+    /// The router with this address, on the link of this interface, gets the packets.
+    Router(IfIndex, IpAddr),
     NoRoute,
     /// A route rejects the packets on purpose, as for a banned client, or the lookup has failed.
     Other,
@@ -104,17 +104,18 @@ fn path_of(route: &RouteMessage) -> Path {
         return Path::Local;
     }
     let mut interface = None;
-    let mut has_router = false;
+    let mut router = None;
     for attribute in &route.attributes {
         match attribute {
             RouteAttribute::Oif(index) => interface = IfIndex::new(*index),
-            RouteAttribute::Gateway(_) | RouteAttribute::Via(_) => has_router = true,
+            RouteAttribute::Gateway(address) => router = route::ip(address),
+            RouteAttribute::Via(RouteVia::Inet6(address)) => router = Some(IpAddr::V6(*address)),
             _ => {}
         }
     }
-    match interface {
-        Some(interface) if has_router => Path::Router(interface),
-        Some(interface) => Path::OnLink(interface),
-        None => Path::Other,
+    match (interface, router) {
+        (Some(interface), Some(router)) => Path::Router(interface, router),
+        (Some(interface), None) => Path::OnLink(interface),
+        (None, _) => Path::Other,
     }
 }

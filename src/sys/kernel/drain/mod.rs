@@ -3,6 +3,7 @@
 
 mod connection;
 mod conntrack;
+mod flow;
 mod inspection;
 mod kept;
 mod local_routes;
@@ -10,9 +11,12 @@ mod lookups;
 mod loopback;
 mod rules;
 mod ruleset;
+mod segment;
+mod segment_tap;
 mod signal_filter;
 mod signals;
 mod sockets;
+mod stalls;
 mod table;
 
 pub use inspection::count_connections;
@@ -20,4 +24,5 @@ pub use kept::KeptVips;
 pub(super) use rules::DrainRules;
 pub use rules::{DrainReport, RuleChange};
 pub use signals::SignalSockets;
+pub use stalls::StallWatch;
 pub use table::{forwarded_vips, remove_table};

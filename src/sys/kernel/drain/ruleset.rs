@@ -20,7 +20,7 @@ pub(super) const MAX_CONNECTIONS: u32 = 1_000_000;
 
 /// The TTL or hop limit that marks a forwarded segment. Such a segment is never forwarded again, so none can circle
 /// between the nodes. The value leaves a few hops for DNAT, and is far below that of any client's segment.
-const FORWARDED_TTL: u8 = 8;
+pub(super) const FORWARDED_TTL: u8 = 8;
 
 const TCP_FLAGS: u32 = 13;
 const SYN: u8 = 0x02;

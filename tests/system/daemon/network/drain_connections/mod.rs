@@ -7,5 +7,6 @@ mod moves;
 mod notify_drain;
 mod old_master;
 mod pair;
+mod stalls;
 mod switches;
 mod warnings;
