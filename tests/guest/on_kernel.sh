@@ -5,7 +5,8 @@
 #
 # As with uml.sh, the guest mounts the host's root read-only, and /run, /var/tmp (its TMPDIR) and /dev/shm are empty and
 # writable. The command starts in the current directory and does not inherit the environment. The exit status is the
-# command's, or 2 if the guest crashed or did not finish within GUEST_LIMIT seconds (default 600).
+# command's, or 2 if the guest crashed or did not finish within GUEST_LIMIT seconds (default 600). GUEST_DEVICES
+# lists further PCI devices of QEMU, such as network adapters, which are not connected.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source=tests/setup/common.sh
@@ -58,8 +59,11 @@ INIT
 chmod +x "$work/modprobe" "$work/init" "$work/initramfs/init"
 (cd "$work/initramfs" && find . | busybox cpio -o -H newc 2> /dev/null > "$work/initrd")
 
+devices=()
+for device in ${GUEST_DEVICES:-}; do devices+=(-device "$device,romfile="); done
+
 timeout --kill-after 5 "${GUEST_LIMIT:-600}" unshare -n "$qemu" -accel tcg -cpu qemu64 -smp 2 -m 1536 -display none \
-    -monitor none -serial stdio -no-reboot -nic none \
+    -monitor none -serial stdio -no-reboot -nic none "${devices[@]}" \
     -virtfs local,path=/,mount_tag=root,security_model=none,readonly=on,multidevs=remap \
     -virtfs "local,path=$work/results,mount_tag=results,security_model=none" \
     -kernel "$kernel/boot/vmlinuz-$version" -initrd "$work/initrd" \

@@ -265,14 +265,46 @@ pub(super) fn link_flags(socket: &OwnedFd, name: &IfName) -> io::Result<Interfac
 
 /// Whether the driver reports a carrier (`ETHTOOL_GLINK`).
 pub(super) fn ethtool_link(socket: &OwnedFd, name: &IfName) -> io::Result<bool> {
-    const SIOCETHTOOL: libc::c_ulong = 0x8946;
     const GET_LINK: u32 = 0xa;
-    // `struct ethtool_value`: the command and its result.
-    let mut value = [GET_LINK, 0];
+    Ok(ethtool_value(socket, name, GET_LINK, 0)? != 0)
+}
+
+/// Returns the offloads that are on, as `ETH_FLAG_*` bits (`ETHTOOL_GFLAGS`).
+pub(super) fn ethtool_flags(socket: &OwnedFd, name: &IfName) -> io::Result<u32> {
+    const GET_FLAGS: u32 = 0x25;
+    ethtool_value(socket, name, GET_FLAGS, 0)
+}
+
+/// Changes the offloads that differ from [`ethtool_flags`] (`ETHTOOL_SFLAGS`).
+pub(super) fn set_ethtool_flags(socket: &OwnedFd, name: &IfName, flags: u32) -> io::Result<()> {
+    const SET_FLAGS: u32 = 0x26;
+    ethtool_value(socket, name, SET_FLAGS, flags).map(drop)
+}
+
+/// Returns the name of the interface's driver (`ETHTOOL_GDRVINFO`).
+pub(super) fn ethtool_driver(socket: &OwnedFd, name: &IfName) -> io::Result<String> {
+    const GET_DRIVER_INFO: u32 = 0x3;
+    // `struct ethtool_drvinfo`, which begins with the command and 32 bytes for the name.
+    let mut info = [0; 49];
+    info[0] = GET_DRIVER_INFO;
+    ethtool(socket, name, &mut info)?;
+    let bytes = info[1..9].iter().flat_map(|word| word.to_ne_bytes());
+    Ok(bytes.take_while(|byte| *byte != 0).map(char::from).collect())
+}
+
+/// Runs a command that takes `struct ethtool_value`, and returns its result.
+fn ethtool_value(socket: &OwnedFd, name: &IfName, command: u32, argument: u32) -> io::Result<u32> {
+    let mut value = [command, argument];
+    ethtool(socket, name, &mut value)?;
+    Ok(value[1])
+}
+
+/// `data` must be the whole structure of the command with which it begins.
+fn ethtool(socket: &OwnedFd, name: &IfName, data: &mut [u32]) -> io::Result<()> {
+    const SIOCETHTOOL: libc::c_ulong = 0x8946;
     let mut request = interface_request(name);
-    request.ifr_ifru.ifru_data = value.as_mut_ptr().cast();
-    interface_ioctl(socket, SIOCETHTOOL, &mut request)?;
-    Ok(value[1] != 0)
+    request.ifr_ifru.ifru_data = data.as_mut_ptr().cast();
+    interface_ioctl(socket, SIOCETHTOOL, &mut request)
 }
 
 /// Whether the MII status register of the PHY reports a carrier.

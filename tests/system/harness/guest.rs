@@ -31,6 +31,16 @@ pub(crate) fn on_kernel(suite: &str, test: impl FnOnce()) {
     if is_inside() { test() } else { rerun(guest::on_kernel(suite)) }
 }
 
+/// Like [`on_kernel`], in a guest that has these QEMU `devices`, which are separated by spaces.
+pub(crate) fn on_kernel_with_devices(suite: &str, devices: &str, test: impl FnOnce()) {
+    if is_inside() {
+        return test();
+    }
+    let mut command = guest::on_kernel(suite);
+    command.env("GUEST_DEVICES", devices);
+    rerun(command);
+}
+
 /// Runs the current test in the guest that `command` boots.
 fn rerun(mut command: Command) {
     command.args(["env", &format!("{IN_GUEST}=1")]);

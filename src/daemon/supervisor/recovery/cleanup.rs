@@ -121,14 +121,16 @@ pub(crate) fn remove_interfaces(
     own_interfaces.changed_settings().unwrap_or(changed)
 }
 
-/// Removes the addresses, routes and rules of the drains of `model`.
+/// Removes the addresses, routes and rules of the drains of `model`, and restores the offloads of the adapters.
 pub(crate) fn remove_drains(model: &Model) {
-    if model.instances.iter().any(|instance| instance.drain_connections.is_some())
-        && let Err(error) =
-            KeptVips::default().sweep().and_then(|()| drain::remove_table(&model.global.firewall))
+    if model.instances.iter().all(|instance| instance.drain_connections.is_none()) {
+        return;
+    }
+    if let Err(error) = KeptVips::default().sweep().and_then(|()| drain::remove_table(&model.global.firewall))
     {
         warn!("cannot end a drain; check `ip rule` and `ip address show dev lo`: {error}");
     }
+    drain::restore_lro(&model.global.firewall);
 }
 
 /// Returns the VMAC and ipvlan interfaces that `model` has and `successor` does not.

@@ -9,6 +9,7 @@ mod kept;
 mod local_routes;
 mod lookups;
 mod loopback;
+mod lro;
 mod rules;
 mod ruleset;
 mod segment;
@@ -21,6 +22,7 @@ mod table;
 
 pub use inspection::count_connections;
 pub use kept::KeptVips;
+pub use lro::restore_lro;
 pub(super) use rules::DrainRules;
 pub use rules::{DrainReport, RuleChange};
 pub use signals::SignalSockets;

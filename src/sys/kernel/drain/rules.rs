@@ -15,6 +15,7 @@ use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
+use super::lro::Lro;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
 use super::{conntrack, sockets};
@@ -55,6 +56,7 @@ pub(in crate::kernel) struct DrainRules {
     /// The forwarded VIPs whose earlier connections [`Self::record_leftovers`] has yet to list.
     unlisted: FxHashSet<IpAddr>,
     next_check: Instant,
+    lro: Lro,
     reports: UnboundedSender<DrainReport>,
 }
 
@@ -72,6 +74,7 @@ impl DrainRules {
             beginning: Vec::new(),
             unlisted: FxHashSet::default(),
             next_check: Instant::ZERO,
+            lro: Lro::default(),
             reports,
         }
     }
@@ -129,6 +132,28 @@ impl DrainRules {
     /// Makes the next [`Self::apply`] remove what an earlier process has left, unless an instance continues it.
     pub(in crate::kernel) fn sweep(&mut self) {
         self.is_outdated |= self.table.is_some();
+        self.lro.inherit(&self.settings);
+    }
+
+    /// Turns LRO off on the interfaces that forward, and reports the instances for which that is not possible. A takeover
+    /// must not wait for this. Returns whether there is a report.
+    pub(in crate::kernel) fn disable_lro(&mut self) -> bool {
+        let mut has_reported = false;
+        for (&instance, forwarding) in &self.policies.forwarding {
+            let target = &forwarding.target;
+            if !self.lro.disable(target.interface(), target.interface_name(), &self.settings) {
+                self.report_failure(instance, forwarding);
+                has_reported = true;
+            }
+        }
+        has_reported
+    }
+
+    /// Undoes [`Self::disable_lro`] once no instance forwards.
+    pub(in crate::kernel) fn restore_lro(&mut self) {
+        if self.policies.forwarding.is_empty() {
+            self.lro.restore();
+        }
     }
 
     /// Makes the next [`Self::apply`] delete the table.

@@ -150,7 +150,11 @@ impl Thread {
                         self.drains.sweep();
                     }
                     self.drains.apply();
+                    self.drains.restore_lro();
                     self.progress.send_modify(|progress| progress.done += 1);
+                    if self.drains.disable_lro() {
+                        self.progress.send_modify(|_| {});
+                    }
                     self.drains.record_leftovers();
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),

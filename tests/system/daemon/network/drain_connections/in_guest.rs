@@ -4,6 +4,7 @@ use std::io::Write;
 
 use super::super::connections::{Connection, LIMIT, command};
 use super::forwarding::download_behind_a_small_mtu;
+use super::lro::forward_with_lro;
 use super::moves::move_there_and_back;
 use super::old_master::exchange_connections_with_the_new_master;
 use super::pair::{KEYWORD, Pair, assert_continues, connect, gateways, nft};
@@ -102,6 +103,11 @@ fn a_balance_alb_bond_drains_through_either_port() {
         });
         connection.assert_works();
     });
+}
+
+#[test]
+fn a_new_master_forwards_only_without_lro() {
+    guest::on_kernel_with_devices(DEBIAN_12, "vmxnet3 vmxnet3", forward_with_lro);
 }
 
 #[test]

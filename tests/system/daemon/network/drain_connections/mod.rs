@@ -3,6 +3,7 @@
 mod forwarding;
 mod in_guest;
 mod last_release;
+mod lro;
 mod moves;
 mod notify_drain;
 mod old_master;
