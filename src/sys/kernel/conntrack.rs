@@ -31,7 +31,12 @@ const ICMPV6_ECHO_REQUEST: u8 = 128;
 
 /// Whether connection tracking has any entry. A request would load its modules on a host that does not use them.
 pub fn is_in_use() -> bool {
-    sysctl::read("net/netfilter/nf_conntrack_count").is_ok_and(|count| count != "0")
+    entry_count() > 0
+}
+
+pub(super) fn entry_count() -> u64 {
+    let count = sysctl::read("net/netfilter/nf_conntrack_count");
+    count.ok().and_then(|count| count.parse().ok()).unwrap_or_default()
 }
 
 /// Looks up single entries. Its first request may load a kernel module, and dropping it can block for milliseconds.
@@ -101,6 +106,11 @@ pub(super) fn source(tuple: &[u8]) -> Option<SocketAddr> {
 /// Returns the destination address and port of a tuple.
 pub(super) fn destination(tuple: &[u8]) -> Option<SocketAddr> {
     Some(SocketAddr::new(address(tuple, CTA_IP_V4_DST, CTA_IP_V6_DST)?, port(tuple, CTA_PROTO_DST_PORT)?))
+}
+
+pub(super) fn is_tcp(tuple: &[u8]) -> bool {
+    let protocol = attribute(tuple, CTA_TUPLE_PROTO).and_then(|protocol| attribute(protocol, CTA_PROTO_NUM));
+    protocol == Some(&[libc::IPPROTO_TCP as u8])
 }
 
 fn source_address(tuple: &[u8]) -> Option<IpAddr> {

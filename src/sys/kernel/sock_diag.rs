@@ -11,7 +11,7 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use vrrpd_host::netlink::Message;
 use vrrpd_model::units::{Family, IfIndex};
 
-use super::netlink::attribute;
+use super::netlink::{Attributes, attribute};
 use crate::os;
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
@@ -38,6 +38,16 @@ const WITH_TCP_INFO: u8 = 1 << (TCP_INFO - 1);
 /// Offset of `tcpi_segs_in` in `struct tcp_info`.
 const SEGMENTS_IN_TCP_INFO: usize = 140;
 
+/// `INET_DIAG_REQ_BYTECODE`: the attribute with a program that selects the sockets of a dump.
+const FILTER: u16 = 1;
+/// `INET_DIAG_BC_JMP`, which always fails, and `INET_DIAG_BC_S_COND`, which compares the local address.
+const JUMP: u8 = 1;
+const IS_LOCAL_ADDRESS: u8 = 7;
+/// Length of `struct inet_diag_bc_op`: the code, and the distances to the next instruction on success and on failure.
+const INSTRUCTION_LEN: u8 = 4;
+/// The kernel compares each socket with one address after the other, so a longer filter saves no time.
+const MAX_FILTER_ADDRESSES: usize = 64;
+
 /// A request, or a socket in the reply to [`DiagMessage::list`].
 #[derive(Clone, Debug)]
 pub(super) struct DiagMessage {
@@ -51,6 +61,8 @@ pub(super) struct DiagMessage {
     /// The optional attributes that a request selects.
     extensions: u8,
     received_segments: Option<u32>,
+    /// The attributes of a request.
+    attributes: Vec<u8>,
 }
 
 impl DiagMessage {
@@ -66,6 +78,7 @@ impl DiagMessage {
             states: OPEN_STATES,
             is_orphan: false,
             id: [0; ID_LEN],
+            attributes: Vec::new(),
             extensions: 0,
             received_segments: None,
         }
@@ -80,7 +93,12 @@ impl DiagMessage {
         id[4..20].copy_from_slice(&address_field(local.ip()));
         id[20..36].copy_from_slice(&address_field(remote.ip()));
         id[36..40].copy_from_slice(&interface.get().to_ne_bytes());
-        Self { id, extensions: WITH_TCP_INFO, ..Self::list_unfinished(Family::of(local.ip())) }
+        Self {
+            id,
+            extensions: WITH_TCP_INFO,
+            states: UNFINISHED_STATES,
+            ..Self::list(Family::of(local.ip()))
+        }
     }
 
     /// Returns how many segments the socket has received. Only the reply to [`Self::find`] has that number.
@@ -88,9 +106,15 @@ impl DiagMessage {
         self.received_segments
     }
 
-    /// Like [`Self::list`], including the connections that are being opened or closed.
-    pub(super) fn list_unfinished(family: Family) -> Self {
-        Self { states: UNFINISHED_STATES, ..Self::list(family) }
+    /// Like [`Self::list`], including the connections that are being opened or closed. The kernel omits the sockets on
+    /// other local addresses than `addresses`, unless those are many. One read of the reply can therefore take as long
+    /// as a visit of all sockets.
+    pub(super) fn list_unfinished(family: Family, addresses: &[IpAddr]) -> Self {
+        let mut attributes = Attributes::default();
+        if addresses.len() <= MAX_FILTER_ADDRESSES {
+            attributes = attributes.bytes(FILTER, &local_address_filter(addresses));
+        }
+        Self { states: UNFINISHED_STATES, attributes: attributes.into_bytes(), ..Self::list(family) }
     }
 
     /// Returns a dump request that selects no socket.
@@ -155,19 +179,51 @@ fn parse_received_segments(reply: &[u8]) -> Option<u32> {
     Some(u32::from_ne_bytes(*info.get(SEGMENTS_IN_TCP_INFO..)?.first_chunk()?))
 }
 
+/// Returns the program that selects the sockets on any of `addresses`. The kernel selects a socket if the program jumps
+/// exactly to its end, and omits it if the program jumps beyond.
+fn local_address_filter(addresses: &[IpAddr]) -> Vec<u8> {
+    // The program is built from its end, so that the distance to the end is known.
+    let mut program = instruction(JUMP, INSTRUCTION_LEN, (2 * INSTRUCTION_LEN).into());
+    for &address in addresses {
+        let operand = host_condition(address);
+        let length = INSTRUCTION_LEN + operand.len() as u8;
+        let compare = instruction(IS_LOCAL_ADDRESS, length, (length + INSTRUCTION_LEN).into());
+        let select = instruction(JUMP, INSTRUCTION_LEN, u16::from(INSTRUCTION_LEN) + program.len() as u16);
+        program = [compare, operand, select, program].concat();
+    }
+    program
+}
+
+fn instruction(code: u8, on_success: u8, on_failure: u16) -> Vec<u8> {
+    [[code, on_success], on_failure.to_ne_bytes()].concat()
+}
+
+/// Encodes a `struct inet_diag_hostcond`. An IPv4 address also matches the IPv4 connections of IPv6 sockets.
+fn host_condition(address: IpAddr) -> Vec<u8> {
+    const ANY_PORT: i32 = -1;
+
+    let (family, octets) = match address {
+        IpAddr::V4(address) => (libc::AF_INET, address.octets().to_vec()),
+        IpAddr::V6(address) => (libc::AF_INET6, address.octets().to_vec()),
+    };
+    let prefix_length = 8 * octets.len() as u8;
+    [&[family as u8, prefix_length, 0, 0], &ANY_PORT.to_ne_bytes(), &octets[..]].concat()
+}
+
 impl NetlinkSerializable for DiagMessage {
     fn message_type(&self) -> u16 {
         self.message_type
     }
 
     fn buffer_len(&self) -> usize {
-        ID_IN_REQUEST + ID_LEN
+        ID_IN_REQUEST + ID_LEN + self.attributes.len()
     }
 
     fn serialize(&self, buffer: &mut [u8]) {
         buffer[..4].copy_from_slice(&[self.family, libc::IPPROTO_TCP as u8, self.extensions, 0]);
         buffer[4..ID_IN_REQUEST].copy_from_slice(&self.states.to_ne_bytes());
         buffer[ID_IN_REQUEST..][..ID_LEN].copy_from_slice(&self.id);
+        buffer[ID_IN_REQUEST + ID_LEN..][..self.attributes.len()].copy_from_slice(&self.attributes);
     }
 }
 
@@ -187,6 +243,7 @@ impl NetlinkDeserializable for DiagMessage {
             id: id.unwrap_or([0; ID_LEN]),
             extensions: 0,
             received_segments: parse_received_segments(payload),
+            attributes: Vec::new(),
         })
     }
 }

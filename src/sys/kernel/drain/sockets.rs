@@ -9,13 +9,17 @@ use vrrpd_model::units::Family;
 
 use crate::kernel::sock_diag::DiagMessage;
 
-/// Returns the sockets on `vips` that still need their peer's segments. It visits every socket of the host.
+/// Returns the sockets on `vips` that still need their peer's segments. The kernel visits every socket of the host.
 pub(super) fn list(vips: &FxHashSet<IpAddr>) -> io::Result<Vec<DiagMessage>> {
+    let addresses: Vec<IpAddr> = vips.iter().copied().collect();
+    // IPv6 sockets accept IPv4 connections too.
+    let mut families = vec![Family::V6];
+    families.extend(addresses.iter().any(IpAddr::is_ipv4).then_some(Family::V4));
+
     let mut found = Vec::new();
     let mut requests = RequestSocket::open()?;
-    // IPv6 sockets accept IPv4 connections too.
-    for family in [Family::V4, Family::V6] {
-        requests.visit(DiagMessage::list_unfinished(family), |socket: DiagMessage| {
+    for family in families {
+        requests.visit(DiagMessage::list_unfinished(family, &addresses), |socket: DiagMessage| {
             if !socket.is_finished() && vips.contains(&socket.local().ip()) {
                 found.push(socket);
             }
