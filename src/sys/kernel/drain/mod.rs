@@ -6,6 +6,7 @@ mod conntrack;
 mod flow;
 mod inspection;
 mod kept;
+mod listing;
 mod local_routes;
 mod lookups;
 mod loopback;

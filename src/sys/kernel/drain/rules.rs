@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rustc_hash::FxHashSet;
 use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::timeout;
 use tracing::{debug, warn};
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{Family, Instant, MacAddr};
@@ -15,11 +16,15 @@ use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
+use super::listing::Listing;
 use super::lro::Lro;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
-use super::{conntrack, sockets};
 use crate::kernel::{SelectedRoute, is_forwarding_off, now, route_to};
+
+/// How long a takeover waits for this node's earlier connections to be recorded, which suffices for some hundreds.
+/// Afterwards the rules drop the segments of unknown connections until the rest is recorded.
+const LISTING_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The interval at which the table is checked for an overflow, and for its removal by another process.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,6 +47,13 @@ pub enum DrainReport {
     Event(DrainEvent),
 }
 
+/// A part of the connections that this node had before it began to forward.
+pub(in crate::kernel) struct Listed {
+    part: io::Result<Vec<Connection>>,
+    /// The number of VIPs whose segments were withheld before this part.
+    withheld_before: usize,
+}
+
 pub(in crate::kernel) struct DrainRules {
     settings: FirewallTable,
     /// The socket stays open, because closing it waits for the kernel's pending work.
@@ -53,8 +65,7 @@ pub(in crate::kernel) struct DrainRules {
     has_vips_on_several_links: bool,
     /// The instances whose forwarding is new in the current batch of changes.
     beginning: Vec<InstanceId>,
-    /// The forwarded VIPs whose earlier connections [`Self::record_leftovers`] has yet to list.
-    unlisted: FxHashSet<IpAddr>,
+    listing: Listing,
     next_check: Instant,
     lro: Lro,
     reports: UnboundedSender<DrainReport>,
@@ -72,7 +83,7 @@ impl DrainRules {
             is_supported: true,
             has_vips_on_several_links: false,
             beginning: Vec::new(),
-            unlisted: FxHashSet::default(),
+            listing: Listing::default(),
             next_check: Instant::ZERO,
             lro: Lro::default(),
             reports,
@@ -162,7 +173,7 @@ impl DrainRules {
     }
 
     /// Brings the table up to date. After a failure the table is deleted, so that no wrong segment is forwarded.
-    pub(in crate::kernel) fn apply(&mut self) {
+    pub(in crate::kernel) async fn apply(&mut self) {
         self.batch = BatchLookups::default();
         if !std::mem::take(&mut self.is_outdated) {
             return;
@@ -170,14 +181,12 @@ impl DrainRules {
         self.next_check = now() + CHECK_INTERVAL;
 
         if !self.policies.is_empty()
-            && let Err(error) = self.install()
+            && let Err(error) = self.install().await
         {
-            warn!(
-                "cannot install the nftables rules of `drain_connections`, so no connection is forwarded: {error}"
-            );
-            for (instance, forwarding) in std::mem::take(&mut self.policies).forwarding {
-                self.report_failure(instance, &forwarding);
-            }
+            self.give_up(&error);
+        }
+        if self.policies.forwarding.is_empty() {
+            self.listing = Listing::default();
         }
         for instance in std::mem::take(&mut self.beginning) {
             if let Some(&Forwarding { until, needs_confirmation, .. }) =
@@ -194,37 +203,63 @@ impl DrainRules {
         }
     }
 
+    /// Drops all policies after a failure. [`Self::apply`] then deletes the table.
+    fn give_up(&mut self, error: &io::Error) {
+        warn!(
+            "cannot install the nftables rules of `drain_connections`, so no connection is forwarded: {error}"
+        );
+        for (instance, forwarding) in std::mem::take(&mut self.policies).forwarding {
+            self.report_failure(instance, &forwarding);
+        }
+    }
+
     /// Existing connections are listed after the recording of new ones has begun, and before any segment is forwarded.
-    fn install(&mut self) -> io::Result<()> {
+    async fn install(&mut self) -> io::Result<()> {
+        let deadline = now() + LISTING_TIMEOUT;
         let table = open(&mut self.table, &self.settings)?;
-        let mut new_vips = table.prepare(&self.policies)?;
+        let unlisted_vips = table.prepare(&self.policies)?;
 
         let drained = self.policies.forwarding.values().filter(|forwarding| forwarding.was_draining);
         let drained: FxHashSet<&IpAddr> = drained.flat_map(|forwarding| forwarding.target.vips()).collect();
-        let is_unused =
-            |vip: &IpAddr| !drained.contains(vip) && route_to(*vip, None) != Some(SelectedRoute::Local);
-        self.unlisted.extend(new_vips.extract_if(is_unused));
-        if !new_vips.is_empty() {
-            table.add_connections(&list_connections(&new_vips)?)?;
+        let mut has_used_vip = false;
+        for vip in unlisted_vips {
+            if drained.contains(&vip) || route_to(vip, None) == Some(SelectedRoute::Local) {
+                self.listing.push_used(vip);
+                has_used_vip = true;
+            } else {
+                self.listing.push_unused(vip);
+            }
         }
-        table.set_policies(&self.policies)
+
+        while has_used_vip && !self.listing.withheld().is_empty() && now() < deadline {
+            if let Ok(part) = timeout(deadline.since(now()), self.listing.next()).await {
+                table.add_connections(&part?)?;
+            }
+        }
+        table.set_policies(&self.policies, self.listing.withheld())
     }
 
-    /// Records the connections of the VIPs that this node neither held nor drained when [`Self::apply`] began to forward
-    /// them. It has some only if it could not reset them, as after a link flap, so the takeover does not wait for this.
-    pub(in crate::kernel) fn record_leftovers(&mut self) {
-        // The listing would delay the change that ends the dropping of segments.
-        if self.policies.forwarding.values().any(|forwarding| forwarding.needs_confirmation) {
-            return;
+    /// Waits for more of this node's earlier connections, for [`Self::record`]. Cancel-safe.
+    pub(in crate::kernel) async fn next_listed(&mut self) -> Listed {
+        let withheld_before = self.listing.withheld().len();
+        Listed { part: self.listing.next().await, withheld_before }
+    }
+
+    /// Adds listed connections to the table, and begins to forward for the VIPs whose list is then complete.
+    pub(in crate::kernel) async fn record(&mut self, Listed { part, withheld_before }: Listed) {
+        let Some(table) = &mut self.table else { return };
+        match part.and_then(|part| table.add_connections(&part)) {
+            Ok(()) if self.listing.withheld().len() == withheld_before => return,
+            Ok(()) => {}
+            Err(error) if withheld_before == 0 => {
+                return debug!(%error, "cannot record the TCP connections from this node's earlier time as MASTER");
+            }
+            // Another process has deleted the table. Its restoration lists all connections again.
+            Err(_) if !table.exists() => {}
+            Err(error) => self.give_up(&error),
         }
-        let vips = std::mem::take(&mut self.unlisted);
-        if !vips.is_empty()
-            && !self.policies.forwarding.is_empty()
-            && let Some(table) = &mut self.table
-            && let Err(error) = list_connections(&vips).and_then(|found| table.add_connections(&found))
-        {
-            debug!(%error, "cannot record the TCP connections from this node's earlier time as MASTER");
-        }
+        self.is_outdated = true;
+        self.apply().await;
     }
 
     /// Returns when to call [`Self::check`]; `None` means never.
@@ -233,20 +268,20 @@ impl DrainRules {
     }
 
     /// Restores a table that another process has deleted, and reports the instances whose forwarding has stopped.
-    pub(in crate::kernel) fn check(&mut self) {
+    pub(in crate::kernel) async fn check(&mut self) {
         self.next_check = now() + CHECK_INTERVAL;
         self.policies.prepared.retain(|_, prepared| prepared.until > now());
         if self.policies.is_empty() {
             // The expected takeover has not happened.
             self.is_outdated = true;
-            return self.apply();
+            return self.apply().await;
         }
 
         let Some(table) = &mut self.table else { return };
         if !table.exists() {
             warn!("another process removed the nftables table of `drain_connections`; restoring it");
             self.is_outdated = true;
-            return self.apply();
+            return self.apply().await;
         }
 
         let overflowed = table.overflowed_vips().unwrap_or_default();
@@ -281,13 +316,6 @@ impl BatchLookups {
     fn is_routed(&mut self, family: Family) -> bool {
         *self.is_routed.entry(family).or_insert_with(|| !is_forwarding_off(family))
     }
-}
-
-/// Returns this node's open connections on `vips`. It visits every connection of the host.
-fn list_connections(vips: &FxHashSet<IpAddr>) -> io::Result<FxHashSet<Connection>> {
-    let mut connections: FxHashSet<Connection> = sockets::list(vips)?.iter().map(Connection::from).collect();
-    connections.extend(conntrack::list(vips)?.iter().map(|translated| translated.connection));
-    Ok(connections)
 }
 
 fn open<'t>(table: &'t mut Option<DrainTable>, settings: &FirewallTable) -> io::Result<&'t mut DrainTable> {

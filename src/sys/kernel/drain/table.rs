@@ -23,7 +23,7 @@ use crate::kernel::now;
 
 /// For how much longer a VIP's connections are recorded than its segments are sorted.
 const RECORDING_MARGIN: Duration = Duration::from_secs(2);
-/// Number of connections that one transaction adds, which must fit the socket's send buffer.
+/// Number of connections that one transaction removes, which must fit the socket's send buffer.
 const CONNECTIONS_PER_TRANSACTION: usize = 20_000;
 
 /// An instance whose interface needs the chains, because it is about to forward.
@@ -69,12 +69,20 @@ pub(super) struct DrainTable {
     devices: FxHashSet<String>,
     /// The VIPs whose connections have been recorded since the table was created. `None` if an earlier process did that.
     used_vips: Option<FxHashSet<IpAddr>>,
+    /// Whether [`Self::prepare`] has been called.
+    has_prepared: bool,
 }
 
 impl DrainTable {
     pub(super) fn open(settings: &FirewallTable) -> io::Result<Self> {
         let kernel = Transactions::new()?;
-        Ok(Self { name: table_name(settings), kernel, devices: FxHashSet::default(), used_vips: None })
+        Ok(Self {
+            name: table_name(settings),
+            kernel,
+            devices: FxHashSet::default(),
+            used_vips: None,
+            has_prepared: false,
+        })
     }
 
     fn table(&self) -> Table<'_, Netdev> {
@@ -116,7 +124,7 @@ impl DrainTable {
     }
 
     /// Creates what is missing of the table, and begins to record the connections of the VIPs that are to be forwarded.
-    /// Returns the VIPs for which that is new.
+    /// Returns the VIPs whose existing connections the caller must add.
     pub(super) fn prepare(&mut self, policies: &Policies) -> io::Result<FxHashSet<IpAddr>> {
         let mut messages = Vec::new();
         let mut recorded = FxHashSet::default();
@@ -168,6 +176,11 @@ impl DrainTable {
                 debug!(%error, "the kernel has no egress hook, so only a SYN or SYN-ACK marks a connection as own");
             }
         }
+
+        // An earlier process may have ended before it had added all connections.
+        if !std::mem::replace(&mut self.has_prepared, true) && exists {
+            new_vips.extend(self.vips_in(Set::Unconfirmed)?);
+        }
         Ok(new_vips)
     }
 
@@ -200,22 +213,25 @@ impl DrainTable {
         Ok(())
     }
 
-    /// Records connections that began before [`Self::prepare`].
-    pub(super) fn add_connections(&mut self, connections: &FxHashSet<Connection>) -> io::Result<()> {
+    /// Records connections that began before [`Self::prepare`], in one transaction.
+    pub(super) fn add_connections(&mut self, connections: &[Connection]) -> io::Result<()> {
+        let mut messages = Vec::new();
         for family in FAMILIES {
             let of_family =
                 connections.iter().filter(|connection| Family::of(connection.local.ip()) == family);
             let members: Vec<Member> = of_family.map(|one| ruleset::connection_key(one).into()).collect();
-            for chunk in members.chunks(CONNECTIONS_PER_TRANSACTION) {
-                let messages: Vec<Message> = self.table().add(&Set::Own.name(family), chunk).collect();
-                self.commit(&messages)?;
-            }
+            messages.extend(self.table().add(&Set::Own.name(family), &members));
         }
-        Ok(())
+        self.commit(&messages)
     }
 
-    /// Replaces the policies of all VIPs in one transaction. Their connections must have been recorded.
-    pub(super) fn set_policies(&mut self, policies: &Policies) -> io::Result<()> {
+    /// Replaces the policies of all VIPs in one transaction. Their connections must have been recorded, except for the
+    /// VIPs in `withheld`, whose unknown segments are dropped.
+    pub(super) fn set_policies(
+        &mut self,
+        policies: &Policies,
+        withheld: &FxHashSet<IpAddr>,
+    ) -> io::Result<()> {
         let mut messages = Vec::new();
         for family in FAMILIES {
             for set in [Set::Balanced, Set::Unconfirmed, Set::Predecessors] {
@@ -233,7 +249,7 @@ impl DrainTable {
                 messages.extend(self.record(target, vip, *until));
                 let member = Member { value: Some(to.0.to_vec()), ..ruleset::address_key(vip).into() };
                 messages.extend(self.add(&Set::Predecessors.name(Family::of(vip)), member, *until));
-                if *needs_confirmation {
+                if *needs_confirmation || withheld.contains(&vip) {
                     let set = Set::Unconfirmed.name(Family::of(vip));
                     messages.extend(self.add(&set, ruleset::address_key(vip).into(), *until));
                 }
@@ -252,11 +268,11 @@ impl DrainTable {
 
     /// Returns the VIPs that are no longer sorted, because the set of connections was full.
     pub(super) fn overflowed_vips(&self) -> io::Result<FxHashSet<IpAddr>> {
-        Ok(self
-            .elements_of(Set::Overflow)?
-            .iter()
-            .filter_map(|element| parse_address(&element.key))
-            .collect())
+        self.vips_in(Set::Overflow)
+    }
+
+    fn vips_in(&self, set: Set) -> io::Result<FxHashSet<IpAddr>> {
+        Ok(self.elements_of(set)?.iter().filter_map(|element| parse_address(&element.key)).collect())
     }
 
     /// Makes the rules record the connections of a VIP that is forwarded until the given time.

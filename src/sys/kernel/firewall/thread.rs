@@ -149,23 +149,26 @@ impl Thread {
                         self.tables.sweep();
                         self.drains.sweep();
                     }
-                    self.drains.apply();
+                    self.drains.apply().await;
                     self.drains.restore_lro();
                     self.progress.send_modify(|progress| progress.done += 1);
                     if self.drains.disable_lro() {
                         self.progress.send_modify(|_| {});
                     }
-                    self.drains.record_leftovers();
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),
                 () = or_pending(drain_check) => {
-                    self.drains.check();
+                    self.drains.check().await;
                     self.progress.send_modify(|_| {});
                 }
                 () = or_pending(retry) => {
                     self.retry.begin(now());
                     self.apply_tables();
                     // No batch has completed, but the worker may have log lines to flush.
+                    self.progress.send_modify(|_| {});
+                }
+                listed = self.drains.next_listed() => {
+                    self.drains.record(listed).await;
                     self.progress.send_modify(|_| {});
                 }
             }
