@@ -120,6 +120,8 @@ pub struct CountTarget {
     /// Whether another node holds the VIPs. This node's own earlier connections to them must then be reset, because
     /// their segments no longer stay on this host.
     pub has_successor: bool,
+    /// The MAC address from which that node sends its queries. Its own connections to the VIPs do not count.
+    pub successor_mac: Option<MacAddr>,
 }
 
 /// The number of connections that a draining instance has left.

@@ -166,7 +166,8 @@ impl Drain {
 
     pub(super) fn count_target(&self) -> CountTarget {
         let (instance, target) = (self.settings.id(), self.settings.target().clone());
-        CountTarget { instance, target, has_successor: self.settled_at.is_some() }
+        let successor_mac = self.query.map(|query| query.sender);
+        CountTarget { instance, target, has_successor: self.settled_at.is_some(), successor_mac }
     }
 
     /// Records the result of a count that began at `started`. Returns whether the drain is complete.

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::{Model, VrrpInstance};
@@ -16,7 +17,9 @@ use vrrpd_proto::drain::{
 };
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_sys::kernel::drain::{self, DrainReport, KeptVips, RuleChange, SignalSockets, StallWatch};
+use vrrpd_sys::kernel::drain::{
+    self, DrainReport, KeptVips, RouteCache, RuleChange, SignalSockets, StallWatch,
+};
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
@@ -51,6 +54,7 @@ pub(super) struct DrainExecutor {
     /// The count of connections that is running on another thread.
     count: Option<Task<io::Result<Vec<ConnectionCount>>>>,
     has_count_failed: bool,
+    routes: RouteCache,
     /// The end of the drain for which the kernel has last rejected a step. Its other steps are skipped.
     rejected: Option<(InstanceId, Instant)>,
     events: VecDeque<DrainEvent>,
@@ -98,6 +102,8 @@ impl DrainExecutor {
                 }
             }
             DrainStep::Release(vips) => {
+                // This may have been the last drain. For any other, the release outdates the routes.
+                self.routes = RouteCache::default();
                 if let Err(error) = self.kept.release(&vips) {
                     error!("cannot remove the routes of a drain; check `ip rule` and `ip address`: {error}");
                 }
@@ -152,11 +158,13 @@ impl DrainExecutor {
     pub(super) fn start_count(&mut self, engine: &Engine) {
         let Some(targets) = self.requested_count.take() else { return };
         let backup_links = backup_links(engine);
+        let masters = masters_by_vip(engine);
+        let routes = self.routes.clone();
         let has_virtual_routing = has_virtual_routing(engine.model());
         // A count can still be requested when the last drain has ended. Its packet socket must not stay open.
         let stalls = if self.kept.is_empty() { StallWatch::default() } else { self.stalls.clone() };
         let count = move || {
-            let mut counts = drain::count_connections(&targets, &backup_links)?;
+            let mut counts = drain::count_connections(&targets, &backup_links, &masters, &routes)?;
             stalls.examine(&targets, has_virtual_routing, &mut counts);
             Ok(counts)
         };
@@ -272,6 +280,19 @@ fn backup_links(engine: &Engine) -> Vec<IfIndex> {
     links.sort_unstable();
     links.dedup();
     links
+}
+
+/// Returns the address from which another node advertises each VIP.
+fn masters_by_vip(engine: &Engine) -> FxHashMap<IpAddr, IpAddr> {
+    let mut masters = FxHashMap::default();
+    for instance in engine.instances() {
+        if let Some(master) = instance.election().active_master() {
+            masters.extend(
+                instance.settings().all_addresses().map(|vip| (vip.prefix.address(), master.address)),
+            );
+        }
+    }
+    masters
 }
 
 /// Returns the drains that a previous VRRP process has left in the kernel.

@@ -12,20 +12,24 @@ use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainTarget, DrainWarning
 use super::connection::Connection;
 use super::conntrack::{self, Translated, Translation};
 use super::lookups::{Lookups, Path};
+use super::route_cache::RouteCache;
 use super::sockets;
 use crate::kernel::netlink::Requests;
 use crate::kernel::sock_diag::DiagMessage;
 
 /// Counts the connections of each target, and resets this host's own connections to the VIPs that have moved.
-/// `backup_links` are the interfaces on which another node holds a VIP of this one. It blocks for as long as it takes to
-/// visit every connection of the host.
+/// `backup_links` are the interfaces on which another node holds a VIP of this one, and `masters` has the source of the
+/// adverts for each such VIP. It blocks for as long as it takes to visit every connection of the host.
 ///
 /// # Errors
 /// The sockets or the conntrack entries cannot be listed.
 pub fn count_connections(
     targets: &[CountTarget],
     backup_links: &[IfIndex],
+    masters: &FxHashMap<IpAddr, IpAddr>,
+    routes: &RouteCache,
 ) -> io::Result<Vec<ConnectionCount>> {
+    let mut lookups = Lookups::new(routes.take()?)?;
     let vips = targets.iter().flat_map(|one| one.target.vips()).copied().collect();
     let mut by_vip: FxHashMap<IpAddr, OfVip> = FxHashMap::default();
     for socket in sockets::list(&vips)? {
@@ -35,10 +39,13 @@ pub fn count_connections(
         by_vip.entry(translated.connection.local.ip()).or_default().translated.push(translated);
     }
 
-    let mut lookups = Lookups::new()?;
     let mut counts = Vec::new();
-    for CountTarget { instance, target, has_successor } in targets {
-        let mut inspection = Inspection::new(target, &vips, backup_links, &mut lookups);
+    for CountTarget { instance, target, has_successor, successor_mac } in targets {
+        let mut successor = successor_mac.map(|mac| lookups.addresses_of(mac)).unwrap_or_default();
+        // The neighbor cache may have dropped the address of an idle connection.
+        successor.extend(target.vips().iter().filter_map(|vip| masters.get(vip)));
+
+        let mut inspection = Inspection::new(target, &vips, successor, backup_links, &mut lookups);
         for of_vip in target.vips().iter().filter_map(|vip| by_vip.get(vip)) {
             inspection.add(of_vip);
         }
@@ -49,6 +56,7 @@ pub fn count_connections(
         }
         counts.push(ConnectionCount { instance: *instance, connections: connections.len() as u64, warnings });
     }
+    routes.store(lookups.into_paths());
     Ok(counts)
 }
 
@@ -64,6 +72,8 @@ struct Inspection<'a> {
     target: &'a DrainTarget,
     /// The VIPs of all draining instances.
     vips: &'a FxHashSet<IpAddr>,
+    /// The new master's own addresses, as far as they are known.
+    successor: FxHashSet<IpAddr>,
     backup_links: &'a [IfIndex],
     lookups: &'a mut Lookups,
     connections: FxHashSet<Connection>,
@@ -81,12 +91,14 @@ impl<'a> Inspection<'a> {
     fn new(
         target: &'a DrainTarget,
         vips: &'a FxHashSet<IpAddr>,
+        successor: FxHashSet<IpAddr>,
         backup_links: &'a [IfIndex],
         lookups: &'a mut Lookups,
     ) -> Self {
         Self {
             target,
             vips,
+            successor,
             backup_links,
             lookups,
             connections: FxHashSet::default(),
@@ -118,8 +130,11 @@ impl<'a> Inspection<'a> {
         self.vips.contains(&connection.remote.ip()) || self.reply_path(connection) == Path::Local
     }
 
+    /// The new master delivers its own segments for a VIP to itself, so its connections to this node can never end. They
+    /// stay open during the drain, in case the VIP returns.
     fn is_covered(&self, connection: Connection) -> bool {
         !self.target.balanced().contains(&connection.local)
+            && !self.successor.contains(&connection.remote.ip())
     }
 
     fn reply_path(&mut self, connection: Connection) -> Path {

@@ -4,12 +4,14 @@ use std::io;
 use std::net::IpAddr;
 
 use netlink_packet_route::link::{InfoBridge, InfoData, LinkAttribute, LinkFlags, LinkInfo};
+use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType, RouteVia};
-use rustc_hash::FxHashMap;
-use vrrpd_host::netlink::RouteNetlinkMessage::{GetRoute, NewLink, NewRoute};
+use rustc_hash::FxHashSet;
+use vrrpd_host::netlink::RouteNetlinkMessage::{GetNeighbour, GetRoute, NewLink, NewNeighbour, NewRoute};
 use vrrpd_model::config::Prefix;
-use vrrpd_model::units::{Family, IfIndex};
+use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
+use super::route_cache::KnownPaths;
 use crate::kernel::netlink::{Requests, request_link};
 use crate::kernel::{route, sysctl};
 
@@ -29,12 +31,24 @@ pub(super) enum Path {
 /// A netlink socket, with the routes that it has looked up.
 pub(super) struct Lookups {
     requests: Requests,
-    paths: FxHashMap<(Option<IpAddr>, IpAddr), Path>,
+    paths: KnownPaths,
+    /// The neighbor cache, once it has been read.
+    neighbors: Option<Vec<(IpAddr, MacAddr)>>,
 }
 
 impl Lookups {
-    pub(super) fn new() -> io::Result<Self> {
-        Ok(Self { requests: Requests::new()?, paths: FxHashMap::default() })
+    pub(super) fn new(paths: KnownPaths) -> io::Result<Self> {
+        Ok(Self { requests: Requests::new()?, paths, neighbors: None })
+    }
+
+    pub(super) fn into_paths(self) -> KnownPaths {
+        self.paths
+    }
+
+    /// Returns the addresses that the neighbor cache has for the host with this MAC address.
+    pub(super) fn addresses_of(&mut self, mac: MacAddr) -> FxHashSet<IpAddr> {
+        let neighbors = self.neighbors.get_or_insert_with(|| list_neighbors(&mut self.requests));
+        neighbors.iter().filter(|(_, known)| *known == mac).map(|(address, _)| *address).collect()
     }
 
     /// Returns the path of the packets that this host sends to `destination`.
@@ -44,7 +58,7 @@ impl Lookups {
             Err(error) if error.kind() == io::ErrorKind::NetworkUnreachable => Path::NoRoute,
             Ok(_) | Err(_) => Path::Other,
         };
-        *self.paths.entry((source, destination)).or_insert_with(look_up)
+        self.paths.get(source, destination, look_up)
     }
 
     /// Whether a segment from `client` to `vip` that arrives on `interface` is delivered to this host.
@@ -88,6 +102,37 @@ impl Lookups {
         }
         None
     }
+}
+
+/// Returns the resolved entries of the neighbor cache, or none if it cannot be read.
+fn list_neighbors(requests: &mut Requests) -> Vec<(IpAddr, MacAddr)> {
+    let mut neighbors = Vec::new();
+    for entry in requests.dump(&GetNeighbour(NeighbourMessage::default())).unwrap_or_default() {
+        if let NewNeighbour(entry) = entry {
+            neighbors.extend(parse_neighbor(&entry));
+        }
+    }
+    neighbors
+}
+
+fn parse_neighbor(entry: &NeighbourMessage) -> Option<(IpAddr, MacAddr)> {
+    let mut address = None;
+    let mut mac = None;
+    for attribute in &entry.attributes {
+        match attribute {
+            NeighbourAttribute::Destination(NeighbourAddress::Inet(ipv4)) => {
+                address = Some(IpAddr::V4(*ipv4))
+            }
+            NeighbourAttribute::Destination(NeighbourAddress::Inet6(ipv6)) => {
+                address = Some(IpAddr::V6(*ipv6))
+            }
+            NeighbourAttribute::LinkLayerAddress(bytes) => {
+                mac = bytes.as_slice().try_into().ok().map(MacAddr)
+            }
+            _ => {}
+        }
+    }
+    address.zip(mac)
 }
 
 fn lookup(source: Option<IpAddr>, destination: IpAddr) -> RouteMessage {
