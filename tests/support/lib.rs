@@ -6,6 +6,7 @@
 
 pub mod command;
 pub mod guest;
+pub mod idle_connections;
 pub mod keepalived;
 pub mod lan;
 pub mod namespace;

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
@@ -139,6 +140,11 @@ impl Host {
     /// Calls `work` on a thread in this host's namespace. See [`Namespace::inside`].
     pub fn inside<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         self.namespace.inside(work)
+    }
+
+    /// Returns a path by which a thread can enter this host's network namespace.
+    pub fn namespace_path(&self) -> PathBuf {
+        self.namespace.path()
     }
 
     pub fn processes(&self) -> Vec<Pid> {

@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use super::super::connections::{Connection, LIMIT, command};
+use super::counting::find_an_offloaded_port_forward;
 use super::forwarding::download_behind_a_small_mtu;
 use super::lro::forward_with_lro;
 use super::moves::move_there_and_back;
@@ -38,6 +39,11 @@ fn linux_6_1_drains() {
         drain_both_families();
         drain_beside_snat(Protocol::V2);
     });
+}
+
+#[test]
+fn a_port_forward_that_a_flowtable_has_offloaded_is_found() {
+    guest::on_kernel(DEBIAN_12, find_an_offloaded_port_forward);
 }
 
 #[test]

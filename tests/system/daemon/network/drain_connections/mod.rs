@@ -1,5 +1,6 @@
 //! `drain_connections` with a real kernel. The state machine has its tests in `tests/simulation/vrrp/drain.rs`.
 
+mod counting;
 mod forwarding;
 mod in_guest;
 mod last_release;
