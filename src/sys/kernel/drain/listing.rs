@@ -4,18 +4,22 @@
 //! table in small parts, between its other work.
 
 use std::future::pending;
-use std::io;
 use std::mem::take;
 use std::net::IpAddr;
+use std::{fs, io};
 
 use rustc_hash::FxHashSet;
 use vrrpd_host::resources::blocking::{self, Task};
 
 use super::connection::Connection;
 use super::{conntrack, sockets};
+use crate::kernel::conntrack::entry_count;
 
 /// Number of connections that the firewall thread adds at a time, which takes a millisecond or two.
 const CONNECTIONS_PER_PART: usize = 500;
+
+/// With this many TCP sockets or conntrack entries, the kernel needs about 10 ms merely to visit them.
+const BUSY_HOST_CONNECTIONS: u64 = 50_000;
 
 /// The VIPs whose connections are still to be recorded.
 #[derive(Default)]
@@ -79,6 +83,18 @@ impl Listing {
             }
         }
     }
+}
+
+/// Whether the host has so many connections that a takeover would wait for the list in vain.
+pub(super) fn is_host_busy() -> bool {
+    tcp_socket_count().unwrap_or_default().max(entry_count()) >= BUSY_HOST_CONNECTIONS
+}
+
+/// Returns the number of TCP sockets of both address families in all network namespaces, which share one hash table.
+fn tcp_socket_count() -> Option<u64> {
+    let statistics = fs::read_to_string("/proc/net/sockstat").ok()?;
+    let (_, rest) = statistics.split_once(" alloc ")?;
+    rest.split_whitespace().next()?.parse().ok()
 }
 
 /// Returns this node's open connections on `vips`. One that has both a socket and a NAT entry appears twice.

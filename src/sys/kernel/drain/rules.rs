@@ -16,7 +16,7 @@ use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
-use super::listing::Listing;
+use super::listing::{Listing, is_host_busy};
 use super::lro::Lro;
 use super::ruleset::MAX_CONNECTIONS;
 use super::table::{DrainTable, Forwarding, Policies, Prepared};
@@ -231,7 +231,8 @@ impl DrainRules {
             }
         }
 
-        while has_used_vip && !self.listing.withheld().is_empty() && now() < deadline {
+        let waits = has_used_vip && !is_host_busy();
+        while waits && !self.listing.withheld().is_empty() && now() < deadline {
             if let Ok(part) = timeout(deadline.since(now()), self.listing.next()).await {
                 table.add_connections(&part?)?;
             }
@@ -242,6 +243,11 @@ impl DrainRules {
     /// Waits for more of this node's earlier connections, for [`Self::record`]. Cancel-safe.
     pub(in crate::kernel) async fn next_listed(&mut self) -> Listed {
         let withheld_before = self.listing.withheld().len();
+        // On a gateway, every millisecond until the VIPs have moved and the drain is confirmed can cost a connection.
+        let is_confirmed = self.policies.forwarding.values().all(|forwarding| !forwarding.needs_confirmation);
+        if withheld_before == 0 && !is_confirmed {
+            return std::future::pending().await;
+        }
         Listed { part: self.listing.next().await, withheld_before }
     }
 

@@ -16,6 +16,7 @@ use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainTarget, DrainWarning
 use super::connection::Connection;
 use super::flow::Flow;
 use super::lookups::{Lookups, Path};
+use super::route_cache::KnownPaths;
 use super::segment_tap::{Arrival, SegmentTap};
 use crate::kernel::netlink::Requests;
 use crate::kernel::sock_diag::DiagMessage;
@@ -80,7 +81,7 @@ impl State {
             return Ok(warnings);
         }
 
-        let mut kernel = Kernel { lookups: Lookups::new()?, sockets: Requests::new()? };
+        let mut kernel = Kernel { lookups: Lookups::new(KnownPaths::new()?)?, sockets: Requests::new()? };
         observer.record_working_routes(&mut kernel.lookups);
         for connection in retransmitting {
             if let Some(warning) = observer.reset_if_hanging(connection, has_virtual_routing, &mut kernel) {
