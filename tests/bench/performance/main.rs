@@ -37,11 +37,11 @@ use std::time::Duration;
 use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
-use crate::connections::accept_rate;
+use crate::connections::{accept_rate, many};
 use crate::rounds::ROUNDS;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
-    connections [variants] [NAME...] [MOVES] | accept_rate [ROUNDS] | \
+    connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | accept_rate [ROUNDS] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
@@ -53,6 +53,7 @@ const ALL: &[&str] = &[
     "outage variants",
     "connections",
     "connections variants 2",
+    "connections many 3",
     "accept_rate",
     "balancing",
     "daemons 1",
@@ -77,6 +78,8 @@ fn main() -> ExitCode {
         ["outage", "variants", rounds @ ..] => outage::run_variants(number_or(rounds, 1)?),
         ["outage", rounds @ ..] => outage::run(number_or(rounds, 3)?),
         [outage::TRIAL, scenario] => outage::trial_main(scenario),
+        ["connections", "many", rounds @ ..] => many::run(number_or(rounds, ROUNDS)?),
+        [many::TRIAL, size] => many::trial_main(size),
         ["connections", arguments @ ..] => {
             let (moves, names): (Vec<_>, Vec<_>) =
                 arguments.iter().partition(|argument| argument.parse::<i64>().is_ok());

@@ -1,4 +1,5 @@
 //! `connections [NAME...] [MOVES]`: how many TCP connections through HAProxy break in a planned move of the VIP.
+//! `connections many [ROUNDS]`: a move and the move back with 100,000 connections, and what counting them costs.
 //! `accept_rate [ROUNDS]`: how fast a new master accepts connections while it forwards those of its predecessor.
 //!
 //! Each move is a trial in a new lab. A NAME selects a variant, a kind of move or a setup; see [`Selection`]. Without
@@ -11,6 +12,7 @@ mod chart;
 mod cluster;
 mod configuration;
 mod haproxy;
+pub(crate) mod many;
 mod report;
 mod request;
 mod scenario;

@@ -49,6 +49,14 @@ impl<'a> Timeline<'a> {
         self.wait_until("add the VIPs", |timeline| timeline.vips_held() == timeline.lab.vips().len())
     }
 
+    /// Waits for the node's takeover, and returns the time from its first advert until it added its first address.
+    pub(crate) fn takeover_delay(&mut self) -> io::Result<Duration> {
+        // The VIP may not look held afterwards, because a node that was draining then removes its copy from `lo`.
+        self.wait_until("add a VIP", |timeline| !timeline.assignments.is_empty())?;
+        let advert = self.first_advert_after(Duration::ZERO)?;
+        Ok(self.assignments[0].added.saturating_sub(advert))
+    }
+
     pub(crate) fn wait_for_release(&mut self) -> io::Result<()> {
         self.wait_until("remove the VIPs", |timeline| timeline.vips_held() == 0)
     }
