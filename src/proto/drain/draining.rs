@@ -146,7 +146,11 @@ impl Drain {
         }
     }
 
+    /// Another host cannot replace a successor that keeps asking. Its connections would no longer count.
     pub(super) fn record_query(&mut self, now: Instant, query: Signal) {
+        if self.is_queried(now) && self.query.is_some_and(|earlier| earlier.sender != query.sender) {
+            return;
+        }
         self.query = Some(query);
         self.queried_at = now;
         // The successor's first advert may have been lost.

@@ -95,19 +95,17 @@ impl Drains {
             drain.release(&mut after_vips);
         }
 
-        // Even a kernel without the rules begins, so that the predecessor is told not to drain.
+        // Even a kernel without the rules begins, so that its failure ends the predecessor's drain.
         if let Some(address) = predecessor {
             match self.masters.mac(settings.target().interface(), address) {
                 Some(mac) => {
                     let (to, until) = (Predecessor { mac, address: Some(address) }, now + settings.time());
-                    self.add_forwarding(
-                        id,
-                        Forwarding::begin(now, settings, to, until, drain.is_some(), out),
-                    );
+                    let forwarding = Forwarding::begin(now, settings, to, until, drain.is_some(), out);
+                    self.add_forwarding(id, forwarding);
                 }
                 None => warn!(
                     instance = %settings.name(),
-                    "cannot forward TCP connections to {address}, because it has not told its MAC address: it lacks \
+                    "cannot forward TCP connections to {address}, because its MAC address is unknown: it lacks \
                      `drain_connections`, or is not on the link of {}",
                     settings.target().interface_name()
                 ),

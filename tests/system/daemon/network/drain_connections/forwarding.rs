@@ -14,7 +14,7 @@ use crate::harness::lab::Lab;
 use crate::harness::namespace::write_sysctl;
 use crate::harness::node::Program;
 use crate::harness::protocol::{HIGH, LOW, Protocol};
-use crate::harness::wire::Wire;
+use crate::harness::wire::{Wire, link_address};
 
 #[test]
 fn a_port_that_the_client_has_used_for_both_nodes_is_forwarded_after_a_move_back() {
@@ -214,15 +214,36 @@ fn the_forwarding_ends_when_the_old_master_stops_answering() {
     pair.wait_until_restored(1);
 }
 
+/// Returns a frame with a signal about the IPv4 virtual router 51, for the node with the number `to`.
+fn forged_signal(from: [u8; 6], to: u8, kind: u8) -> Vec<u8> {
+    let header = [0x45, 0, 0, 32, 0, 0, 0, 0, 255, 253, 0x1a, 0xc6, 192, 0, 0, 8, 224, 0, 0, 18];
+    [&[2, 0, 0, 0, 0, to][..], &from, &[8, 0], &header, b"DRAI", &[kind, 4, 51, 4, 1, 2, 3, 4]].concat()
+}
+
+#[test]
+fn signals_from_a_client_do_not_end_its_drain() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    let wire = Wire::new(&pair.lab.bridge, "br0");
+    let client = pair.lab.bridge.inside(|| link_address("br0")).addr().unwrap();
+    let mut connection = pair.connect(0);
+    pair.switch_over();
+    pair.wait_for_status(0, "draining 1 TCP connection");
+
+    let (query, cannot_forward) = (0, 2);
+    for kind in [query, cannot_forward] {
+        pair.lab.assert_holds(Protocol::V2.interval() * 2, "the drain continues", || {
+            wire.send(&forged_signal(client, 1, kind));
+            command(&pair.nodes[0], &["status"]).contains("draining 1 TCP connection")
+        });
+    }
+    connection.assert_works();
+}
+
 #[test]
 fn a_forged_answer_is_reported_once_and_changes_nothing() {
     let pair = Pair::start(Protocol::V3, &[KEYWORD]);
     let wire = Wire::new(&pair.lab.bridge, "br0");
-    let forge = |kind: u8| {
-        let (master, forger) = ([2, 0, 0, 0, 0, 2], [2, 0, 0, 0, 0, 0x66]);
-        let header = [0x45, 0, 0, 32, 0, 0, 0, 0, 255, 253, 0x1a, 0xc6, 192, 0, 0, 8, 224, 0, 0, 18];
-        wire.send(&[&master[..], &forger, &[8, 0], &header, b"DRAI", &[kind, 4, 51, 4, 1, 2, 3, 4]].concat());
-    };
+    let forge = |kind: u8| wire.send(&forged_signal([2, 0, 0, 0, 0, 0x66], 2, kind));
     let (draining, not_draining) = (3, 4);
     let mut connection = pair.connect(0);
     pair.switch_over();
