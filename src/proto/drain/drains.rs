@@ -230,7 +230,8 @@ impl Drains {
         }
 
         self.stop_forwarding(id, "this node has left MASTER", out);
-        let resets = drain.settings().has_reset_connections();
+        // The network may have dropped a client's last acknowledgement, for which it would otherwise have got a reset.
+        let resets = drain.settings().has_reset_connections() || warning == DrainWarning::Unconfirmed;
         drain.end(resets, out);
     }
 

@@ -171,8 +171,8 @@ impl Forwarding {
             Some("the previous master does not confirm a drain")
         } else {
             Some(
-                "the previous master does not confirm a drain: it lacks `drain_connections`, or the network drops \
-                 packets with foreign source addresses, as IP source guard does",
+                "the previous master does not confirm a drain: it lacks `drain_connections` or runs keepalived, or the \
+                 network drops packets with foreign source addresses, as IP source guard does",
             )
         }
     }

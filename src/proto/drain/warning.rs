@@ -91,7 +91,7 @@ impl fmt::Display for DrainWarning {
             ),
             Self::Unconfirmed => f.write_str(
                 "no query of the new master arrives: the network drops packets with foreign source addresses, as IP \
-                 source guard does, or that node lacks `drain_connections`, or runs keepalived or vrrpd 1.2",
+                 source guard does, or that node lacks `drain_connections`, or runs keepalived or an older vrrpd",
             ),
             Self::NoLongerForwarded => f.write_str(
                 "TCP connections to this node may break, because the new master has stopped confirming that it \

@@ -1,9 +1,10 @@
 //! Drains on switches that inspect ARP or source addresses, and how a backup learns the master's MAC address.
 
+use std::io::{ErrorKind, Read};
 use std::process::Command;
 
 use super::super::connections::LIMIT;
-use super::pair::{FIRST_MAC, KEYWORD, Pair, SECOND_MAC, assert_refused, nft};
+use super::pair::{FIRST_MAC, KEYWORD, Pair, SECOND_MAC, nft};
 use crate::harness::lab::Lab;
 use crate::harness::protocol::Protocol;
 
@@ -55,7 +56,8 @@ fn behind_source_guard_old_connections_are_reset_and_both_nodes_name_the_network
         filter(&pair.lab, &guard);
         let mut connection = pair.connect(0);
         pair.assert_maintenance_does_not_drain("no query of the new master arrives: the network drops");
-        assert_refused(&mut connection);
+        // A client that only waits for data gets its reset from the old master.
+        assert_eq!(connection.client.read(&mut [0]).unwrap_err().kind(), ErrorKind::ConnectionReset);
         pair.nodes[1].assert_logged("as IP source guard does", 1);
         pair.connect(1).assert_works();
     }
