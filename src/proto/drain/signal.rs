@@ -16,10 +16,11 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use pnet::packet::ip::IpNextHeaderProtocol;
-use pnet::packet::ipv4::{self, Ipv4Packet, MutableIpv4Packet};
-use pnet::packet::ipv6::{Ipv6Packet, MutableIpv6Packet};
+use pnet::packet::ipv4::{self, Ipv4Packet};
+use pnet::packet::ipv6::Ipv6Packet;
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Vrid};
+
+use crate::packet::IpHeader;
 
 const MAGIC: [u8; 4] = *b"DRAI";
 const PAYLOAD_LEN: u16 = 12;
@@ -112,19 +113,14 @@ impl Signal {
 
     /// Returns the IP packet.
     pub fn encode(&self) -> Vec<u8> {
-        let mut packet = match self.source {
-            IpAddr::V4(source) => ipv4_header(source),
-            IpAddr::V6(source) => ipv6_header(source),
-        };
-        packet.extend(MAGIC);
-        packet.extend([
-            self.kind.number(),
-            version(self.family),
-            self.vrid.get(),
-            version(self.query_family),
-        ]);
-        packet.extend(self.cookie.to_be_bytes());
-        packet
+        let destination = if self.source.is_ipv4() { IPV4_GROUP.into() } else { IPV6_GROUP.into() };
+        let header =
+            IpHeader { source: self.source, destination, protocol: Self::PROTOCOL, hop_limit: u8::MAX };
+        let fields = [self.kind.number(), version(self.family), self.vrid.get(), version(self.query_family)];
+        let payload = [MAGIC, fields, self.cookie.to_be_bytes()];
+        header
+            .encode(payload.as_flattened())
+            .expect("the addresses are of one family, and the payload is short")
     }
 
     /// Parses an IP packet from `sender`. Returns `None` unless it is a signal.
@@ -166,34 +162,6 @@ fn family_of(version: u8) -> Option<Family> {
         6 => Some(Family::V6),
         _ => None,
     }
-}
-
-fn ipv4_header(source: Ipv4Addr) -> Vec<u8> {
-    let mut bytes = vec![0; IPV4_HEADER_LEN.into()];
-    if let Some(mut header) = MutableIpv4Packet::new(&mut bytes) {
-        header.set_version(4);
-        header.set_header_length(5);
-        header.set_total_length(IPV4_HEADER_LEN + PAYLOAD_LEN);
-        header.set_ttl(u8::MAX);
-        header.set_next_level_protocol(IpNextHeaderProtocol(Signal::PROTOCOL));
-        header.set_source(source);
-        header.set_destination(IPV4_GROUP);
-        header.set_checksum(ipv4::checksum(&header.to_immutable()));
-    }
-    bytes
-}
-
-fn ipv6_header(source: Ipv6Addr) -> Vec<u8> {
-    let mut bytes = vec![0; IPV6_HEADER_LEN.into()];
-    if let Some(mut header) = MutableIpv6Packet::new(&mut bytes) {
-        header.set_version(6);
-        header.set_payload_length(PAYLOAD_LEN);
-        header.set_next_header(IpNextHeaderProtocol(Signal::PROTOCOL));
-        header.set_hop_limit(u8::MAX);
-        header.set_source(source);
-        header.set_destination(IPV6_GROUP);
-    }
-    bytes
 }
 
 /// Returns the source address and the payload, if the header is that of a signal.

@@ -1,16 +1,16 @@
 //! The headers of a TCP segment that the new master has forwarded to this node.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 
 use pnet::packet::ip::IpNextHeaderProtocols::Tcp;
-use pnet::packet::ipv4::{self, Ipv4Packet, MutableIpv4Packet};
-use pnet::packet::ipv6::{Ipv6Packet, MutableIpv6Packet};
+use pnet::packet::ipv4::Ipv4Packet;
+use pnet::packet::ipv6::Ipv6Packet;
 use pnet::packet::tcp::{self, MutableTcpPacket, TcpFlags, TcpPacket};
+use vrrpd_proto::packet::IpHeader;
 
 use super::connection::Connection;
 use super::ruleset::FORWARDED_TTL;
 
-const IPV4_HEADER: usize = Ipv4Packet::minimum_packet_size();
 const IPV6_HEADER: usize = Ipv6Packet::minimum_packet_size();
 const TCP_HEADER: usize = TcpPacket::minimum_packet_size();
 /// The unit of the header lengths of IPv4 and TCP.
@@ -27,7 +27,7 @@ pub(super) struct Segment {
 }
 
 /// The fields of an IPv4 or IPv6 header.
-struct IpHeader {
+struct ReceivedHeader {
     source: IpAddr,
     destination: IpAddr,
     length: usize,
@@ -37,7 +37,7 @@ struct IpHeader {
 impl Segment {
     /// Parses the start of an IP packet. Returns `None` unless it is a TCP segment with ACK and without SYN or RST.
     pub(super) fn parse(packet: &[u8]) -> Option<Self> {
-        let ip = IpHeader::parse(packet)?;
+        let ip = ReceivedHeader::parse(packet)?;
         let tcp = TcpPacket::new(packet.get(ip.length..)?)?;
         if tcp.get_flags() & (TcpFlags::ACK | TcpFlags::SYN | TcpFlags::RST) != TcpFlags::ACK {
             return None;
@@ -67,23 +67,17 @@ impl Segment {
         tcp.set_data_offset((TCP_HEADER / WORD) as u8);
         tcp.set_flags(TcpFlags::ACK);
 
-        let mut packet = match (remote.ip(), local.ip()) {
-            (IpAddr::V4(source), IpAddr::V4(destination)) => {
-                tcp.set_checksum(tcp::ipv4_checksum(&tcp.to_immutable(), &source, &destination));
-                ipv4_header(source, destination)?
-            }
-            (IpAddr::V6(source), IpAddr::V6(destination)) => {
-                tcp.set_checksum(tcp::ipv6_checksum(&tcp.to_immutable(), &source, &destination));
-                ipv6_header(source, destination)?
-            }
+        let (source, destination) = (remote.ip(), local.ip());
+        tcp.set_checksum(match (source, destination) {
+            (IpAddr::V4(from), IpAddr::V4(to)) => tcp::ipv4_checksum(&tcp.to_immutable(), &from, &to),
+            (IpAddr::V6(from), IpAddr::V6(to)) => tcp::ipv6_checksum(&tcp.to_immutable(), &from, &to),
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return None,
-        };
-        packet.extend(header);
-        Some(packet)
+        });
+        IpHeader { source, destination, protocol: Tcp.0, hop_limit: FORWARDED_TTL }.encode(&header)
     }
 }
 
-impl IpHeader {
+impl ReceivedHeader {
     /// Returns `None` unless a TCP header follows.
     fn parse(packet: &[u8]) -> Option<Self> {
         if packet.first()? >> 4 == 4 {
@@ -104,32 +98,6 @@ impl IpHeader {
             })
         }
     }
-}
-
-fn ipv4_header(source: Ipv4Addr, destination: Ipv4Addr) -> Option<Vec<u8>> {
-    let mut header = vec![0; IPV4_HEADER];
-    let mut ip = MutableIpv4Packet::new(&mut header)?;
-    ip.set_version(4);
-    ip.set_header_length((IPV4_HEADER / WORD) as u8);
-    ip.set_total_length((IPV4_HEADER + TCP_HEADER) as u16);
-    ip.set_ttl(FORWARDED_TTL);
-    ip.set_next_level_protocol(Tcp);
-    ip.set_source(source);
-    ip.set_destination(destination);
-    ip.set_checksum(ipv4::checksum(&ip.to_immutable()));
-    Some(header)
-}
-
-fn ipv6_header(source: Ipv6Addr, destination: Ipv6Addr) -> Option<Vec<u8>> {
-    let mut header = vec![0; IPV6_HEADER];
-    let mut ip = MutableIpv6Packet::new(&mut header)?;
-    ip.set_version(6);
-    ip.set_payload_length(TCP_HEADER as u16);
-    ip.set_next_header(Tcp);
-    ip.set_hop_limit(FORWARDED_TTL);
-    ip.set_source(source);
-    ip.set_destination(destination);
-    Some(header)
 }
 
 #[cfg(test)]
