@@ -9,7 +9,7 @@ use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use vrrpd_model::units::{Family, IfIndex};
 
 use crate::kernel::bpf::DROP;
-use crate::kernel::sys::{Message, capture_address, get_option, receive};
+use crate::kernel::sys::{Message, capture_address, enlarge_receive_buffer, get_option, receive};
 
 /// Size of the kernel's receive buffer, enough for an advert from each of several thousand instances.
 const RECEIVE_BUFFER: usize = 8 << 20;
@@ -55,10 +55,7 @@ impl Receiver {
     }
 
     fn with_large_buffer(socket: Socket) -> io::Result<Self> {
-        // Exceeding `net.core.rmem_max` takes CAP_NET_ADMIN in the initial user namespace.
-        if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            socket.set_recv_buffer_size(RECEIVE_BUFFER)?;
-        }
+        enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         Ok(Self(socket))
     }
 

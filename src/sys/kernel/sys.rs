@@ -12,11 +12,12 @@ use nix::errno::Errno;
 use nix::net::if_::InterfaceFlags;
 use nix::sys::epoll::Epoll;
 use nix::sys::inotify::Inotify;
+use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::timerfd::TimerFd;
 use socket2::{SockAddr, SockAddrStorage, Socket};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use vrrpd_model::units::{IfIndex, IfName, MacAddr};
+use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
 /// A type that owns one file descriptor, which stays open and unchanged until the value is dropped.
 ///
@@ -111,6 +112,22 @@ pub(super) fn timer_of(descriptor: OwnedFd) -> TimerFd {
 /// The `sockaddr_ll` for sending a complete Ethernet frame through `interface`.
 pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: MacAddr) -> SockAddr {
     link_address(Some(interface), ether_type, destination)
+}
+
+/// Returns the EtherType of the IP packets of `family`.
+pub(super) fn ether_type(family: Family) -> u16 {
+    match family {
+        Family::V4 => libc::ETH_P_IP as u16,
+        Family::V6 => libc::ETH_P_IPV6 as u16,
+    }
+}
+
+/// Sets the size of a receive buffer. Without CAP_NET_ADMIN in the initial user namespace, `net.core.rmem_max` limits it.
+pub(crate) fn enlarge_receive_buffer(socket: &impl AsFd, bytes: usize) -> io::Result<()> {
+    if setsockopt(socket, sockopt::RcvBufForce, &bytes).is_err() {
+        setsockopt(socket, sockopt::RcvBuf, &bytes)?;
+    }
+    Ok(())
 }
 
 /// The `sockaddr_ll` for receiving frames of all protocols on `interface`, or on all interfaces.

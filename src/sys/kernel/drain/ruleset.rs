@@ -12,6 +12,7 @@ use super::connection::Connection;
 use crate::kernel::nftables::{
     DataType, Expressions, Header, Message, Meta, Netdev, NetdevHook, SetKind, Table, Verdict,
 };
+use crate::kernel::sys::ether_type;
 
 pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
@@ -77,7 +78,7 @@ pub(super) struct Device<'a> {
 #[derive(Clone, Copy)]
 struct Layout {
     suffix: &'static str,
-    ether_type: u16,
+    family: Family,
     address: DataType,
     source: u32,
     destination: u32,
@@ -92,7 +93,7 @@ impl Layout {
         match family {
             Family::V4 => Self {
                 suffix: "ipv4",
-                ether_type: libc::ETH_P_IP as u16,
+                family,
                 address: DataType::IPV4_ADDRESS,
                 source: 12,
                 destination: 16,
@@ -102,7 +103,7 @@ impl Layout {
             },
             Family::V6 => Self {
                 suffix: "ipv6",
-                ether_type: libc::ETH_P_IPV6 as u16,
+                family,
                 address: DataType::IPV6_ADDRESS,
                 source: 8,
                 destination: 24,
@@ -115,7 +116,8 @@ impl Layout {
 
     /// Starts a rule for the packets of this address family and `protocol`. `nft` needs these matches to print the rule.
     fn packets(self, protocol: u8) -> Expressions {
-        let packets = Expressions::default().load_meta(Meta::EtherType).is(&self.ether_type.to_be_bytes());
+        let packets =
+            Expressions::default().load_meta(Meta::EtherType).is(&ether_type(self.family).to_be_bytes());
         packets.load_meta(Meta::Protocol).is(&[protocol])
     }
 

@@ -9,12 +9,14 @@ use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg, setsock
 use nix::sys::time::TimeSpec;
 use socket2::{Domain, SockFilter, Socket, Type};
 use tracing::debug;
-use vrrpd_model::units::{IfIndex, MacAddr};
+use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
 use super::ruleset::FORWARDED_TTL;
 use super::segment::Segment;
 use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_BYTE, load_metadata, operation, pass_first, step};
-use crate::kernel::sys::{capture_address, ignore_outgoing, packet_address};
+use crate::kernel::sys::{
+    capture_address, enlarge_receive_buffer, ether_type, ignore_outgoing, packet_address,
+};
 
 const IPV4_TTL: u32 = 8;
 const IPV6_HOP_LIMIT: u32 = 7;
@@ -57,10 +59,7 @@ impl SegmentTap {
         ignore_outgoing(&socket)?;
         socket.attach_filter(&FILTER)?;
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
-        // A user namespace cannot exceed `net.core.rmem_max`.
-        if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            socket.set_recv_buffer_size(RECEIVE_BUFFER)?;
-        }
+        enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         socket.bind(&capture_address(None))?;
         Ok(Self(socket))
     }
@@ -92,9 +91,8 @@ impl SegmentTap {
     /// route that works.
     pub(super) fn send_back(&self, arrival: &Arrival) {
         let Some(packet) = arrival.segment.to_packet() else { return };
-        let ether_type =
-            if arrival.segment.connection.local.is_ipv4() { libc::ETH_P_IP } else { libc::ETH_P_IPV6 };
-        let to = packet_address(arrival.interface, ether_type as u16, arrival.sender);
+        let family = Family::of(arrival.segment.connection.local.ip());
+        let to = packet_address(arrival.interface, ether_type(family), arrival.sender);
         if let Err(error) = self.0.send_to(&packet, &to) {
             debug!(to = %arrival.sender, %error, "cannot return a segment to the new master");
         }

@@ -8,9 +8,8 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::drain::{AdvertSender, Signal};
 
 use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_BYTE, LOAD_WORD, PASS, load_metadata, operation, step};
+use crate::kernel::vrrp_socket::{AUTHENTICATION_HEADER, VRRP};
 
-const VRRP: u32 = 112;
-const AUTHENTICATION_HEADER: u32 = 51;
 /// The offset of the protocol that an authentication header protects, after an IPv4 header without options.
 const PROTECTED_PROTOCOL: u32 = 20;
 /// The offset of the frame's source address.
@@ -28,10 +27,10 @@ pub(super) fn program<'a>(family: Family, known: impl Iterator<Item = &'a Advert
     };
     let mut program = vec![
         step(LOAD_BYTE, protocol),
-        operation(IF_EQUAL, 8, 0, VRRP),
-        operation(IF_EQUAL, 0, 2, AUTHENTICATION_HEADER),
+        operation(IF_EQUAL, 8, 0, VRRP.cast_unsigned()),
+        operation(IF_EQUAL, 0, 2, AUTHENTICATION_HEADER.cast_unsigned()),
         step(LOAD_BYTE, PROTECTED_PROTOCOL),
-        operation(IF_EQUAL, 5, 4, VRRP),
+        operation(IF_EQUAL, 5, 4, VRRP.cast_unsigned()),
         operation(IF_EQUAL, 0, 3, Signal::PROTOCOL.into()),
         // An interface in promiscuous mode also shows the signals that a switch has flooded.
         load_metadata(libc::SKF_AD_PKTTYPE),

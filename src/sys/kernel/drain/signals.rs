@@ -8,7 +8,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::socket::{LinkAddr, recvfrom, setsockopt, sockopt};
+use nix::sys::socket::{LinkAddr, recvfrom};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr};
@@ -16,7 +16,7 @@ use vrrpd_proto::drain::{AdvertSender, DrainEvent, OutgoingSignal, Signal};
 use vrrpd_proto::packet::captured_datagram;
 
 use super::signal_filter;
-use crate::kernel::sys::{Watched, packet_address};
+use crate::kernel::sys::{Watched, enlarge_receive_buffer, ether_type, packet_address};
 use crate::kernel::{now, sleep_until};
 
 /// Enough for the signals of some thousand instances that move together.
@@ -76,10 +76,7 @@ impl SignalSocket {
         let protocol = Protocol::from(i32::from(ether_type(family).to_be()));
         let socket = Socket::new(Domain::PACKET, Type::DGRAM.nonblocking(), Some(protocol))?;
         socket.attach_filter(&signal_filter::program(family, [].iter()))?;
-        // A user namespace cannot exceed `net.core.rmem_max`.
-        if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            socket.set_recv_buffer_size(RECEIVE_BUFFER)?;
-        }
+        enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         Ok(Self {
             socket: Watched::new(socket.into())?,
             family,
@@ -154,12 +151,5 @@ impl SignalSocket {
         if let Err(error) = SockRef::from(self.socket.get()).attach_filter(&program) {
             debug!(%error, "cannot update the filter of the socket for drain signals");
         }
-    }
-}
-
-fn ether_type(family: Family) -> u16 {
-    match family {
-        Family::V4 => libc::ETH_P_IP as u16,
-        Family::V6 => libc::ETH_P_IPV6 as u16,
     }
 }

@@ -5,13 +5,13 @@ use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::errno::Errno;
 use nix::sys::socket::{
-    AddressFamily, NetlinkAddr, SockFlag, SockProtocol, SockType, bind, recvfrom, setsockopt, socket, sockopt,
+    AddressFamily, NetlinkAddr, SockFlag, SockProtocol, SockType, bind, recvfrom, socket,
 };
 use socket2::{SockFilter, SockRef};
 use vrrpd_model::config::ReceiveBuffer;
 
 use super::set_receive_buffer;
-use crate::kernel::sys::Watched;
+use crate::kernel::sys::{Watched, enlarge_receive_buffer};
 
 /// Receive buffer size, enough for thousands of addresses that change at once. The kernel doubles it.
 const RECEIVE_BUFFER: usize = 4 << 20;
@@ -44,10 +44,7 @@ impl Subscription {
     pub(crate) fn of(protocol: SockProtocol, groups: u32) -> io::Result<Self> {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let socket = socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)?;
-        // Without CAP_NET_ADMIN in the initial user namespace, `net.core.rmem_max` limits the size.
-        if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER)?;
-        }
+        enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         bind(socket.as_raw_fd(), &NetlinkAddr::new(0, groups))?;
         Ok(Self { socket: Watched::new(socket)?, buffer: vec![0; DATAGRAM].into() })
     }

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::socket::{MsgFlags, NetlinkAddr, bind, recv, send, setsockopt, sockopt};
+use nix::sys::socket::{MsgFlags, NetlinkAddr, bind, recv, send};
 use socket2::{Domain, Protocol, Socket, Type};
 use vrrpd_model::config::ReceiveBuffer;
 
+use crate::kernel::sys::enlarge_receive_buffer;
 use crate::kernel::{clock, netlink::set_receive_buffer};
 
 /// The netlink protocol `NETLINK_CONNECTOR`.
@@ -63,9 +64,7 @@ impl Connector {
     pub(super) fn open(buffer_size: ReceiveBuffer) -> io::Result<Self> {
         let kind = Type::DGRAM.cloexec().nonblocking();
         let socket = Socket::new(Domain::from(libc::AF_NETLINK), kind, Some(Protocol::from(CONNECTOR)))?;
-        if setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER)?;
-        }
+        enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         set_receive_buffer(&socket, buffer_size);
         bind(socket.as_raw_fd(), &NetlinkAddr::new(0, PROCESSES))?;
         let number = clock::unix_time().subsec_nanos();

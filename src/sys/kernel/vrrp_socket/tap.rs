@@ -10,14 +10,14 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::socket::{LinkAddr, recvfrom, setsockopt, sockopt};
+use nix::sys::socket::{LinkAddr, recvfrom};
 use socket2::{Domain, SockRef, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::engine::Tap;
 
 use super::tap_filter::filter;
-use crate::kernel::sys::{Watched, capture_address, ignore_outgoing};
+use crate::kernel::sys::{Watched, capture_address, enlarge_receive_buffer, ignore_outgoing};
 use crate::kernel::{now, sleep_until};
 
 /// Pause after the queued packets have been read. It limits the cost of a flood, whose excess the kernel drops
@@ -145,11 +145,7 @@ impl TapSocket {
 
     fn select(&self, taps: &[Tap]) -> io::Result<()> {
         let socket = self.socket.get();
-        let bytes = packets_per_pause(taps) * BYTES_PER_PACKET;
-        // Exceeding `net.core.rmem_max` takes CAP_NET_ADMIN in the initial user namespace.
-        if setsockopt(socket, sockopt::RcvBufForce, &bytes).is_err() {
-            setsockopt(socket, sockopt::RcvBuf, &bytes)?;
-        }
+        enlarge_receive_buffer(socket, packets_per_pause(taps) * BYTES_PER_PACKET)?;
         SockRef::from(socket).attach_filter(&filter(taps))
     }
 }
