@@ -486,24 +486,25 @@ impl Elections {
     /// A change of state has neither announcements nor notifications among its effects, so the instance's own actions
     /// may still be buffered then.
     fn apply_drain_effects(&mut self, effects: Vec<DrainEffect>, cx: &mut Environment<'_>) {
+        // Finding instances by ID visits all of them, so it is done once for each kind of effect.
+        let (mut announcing, mut notifying) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 DrainEffect::Perform(id, action) => cx.out.push(Action::Drain(id, action)),
                 DrainEffect::Count(targets) => cx.out.push(Action::CountConnections(targets)),
-                DrainEffect::Announce(id) => {
-                    for slot in self.instances.slots_of(&[id]) {
-                        self.instances[slot].announce_after_drain(cx.now, &mut self.instance_actions);
-                        self.forward_actions(id, cx);
-                    }
-                }
-                DrainEffect::Notify(id) => {
-                    for slot in self.instances.slots_of(&[id]) {
-                        self.instances[slot].notify_drain(&mut self.instance_actions);
-                        self.forward_actions(id, cx);
-                        self.groups.notify_drain(slot, cx.out);
-                    }
-                }
+                DrainEffect::Announce(id) => announcing.push(id),
+                DrainEffect::Notify(id) => notifying.push(id),
             }
+        }
+
+        for slot in self.instances.slots_of(&announcing) {
+            self.instances[slot].announce_after_drain(cx.now, &mut self.instance_actions);
+            self.forward_actions(self.instances.id(slot), cx);
+        }
+        for slot in self.instances.slots_of(&notifying) {
+            self.instances[slot].notify_drain(&mut self.instance_actions);
+            self.forward_actions(self.instances.id(slot), cx);
+            self.groups.notify_drain(slot, cx.out);
         }
     }
 

@@ -1,6 +1,7 @@
 //! The instances of this node with their timers and receive sockets.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops;
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,6 +156,10 @@ impl Instances {
     /// Returns the slots of the instances with the given IDs, in ascending order. Instances that a reload
     /// has removed are skipped.
     pub(super) fn slots_of(&self, ids: &[InstanceId]) -> Vec<Slot> {
+        if ids.is_empty() {
+            return Vec::new();
+        }
+        let ids: BTreeSet<&InstanceId> = ids.iter().collect();
         self.slots().filter(|slot| ids.contains(&self.id(*slot))).collect()
     }
 

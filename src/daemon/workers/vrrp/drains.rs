@@ -165,7 +165,7 @@ impl DrainExecutor {
         let stalls = if self.kept.is_empty() { StallWatch::default() } else { self.stalls.clone() };
         let count = move || {
             let mut counts = drain::count_connections(&targets, &backup_links, &masters, &routes)?;
-            stalls.examine(&targets, has_virtual_routing, &mut counts);
+            stalls.examine(&targets, has_virtual_routing, &routes, &mut counts);
             Ok(counts)
         };
         match blocking::try_spawn(count) {

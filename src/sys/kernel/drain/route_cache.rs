@@ -61,7 +61,7 @@ pub(super) struct KnownPaths {
 }
 
 impl KnownPaths {
-    pub(super) fn new() -> io::Result<Self> {
+    fn new() -> io::Result<Self> {
         let groups = GROUPS.iter().fold(0, |mask, group| mask | 1 << (group - 1));
         let mut changes = Socket::new(NETLINK_ROUTE)?;
         changes.bind(&SocketAddr::new(0, groups))?;

@@ -16,7 +16,7 @@ use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainTarget, DrainWarning
 use super::connection::Connection;
 use super::flow::Flow;
 use super::lookups::{Lookups, Path};
-use super::route_cache::KnownPaths;
+use super::route_cache::RouteCache;
 use super::segment_tap::{Arrival, SegmentTap};
 use crate::kernel::netlink::Requests;
 use crate::kernel::sock_diag::DiagMessage;
@@ -43,10 +43,11 @@ impl StallWatch {
         &self,
         targets: &[CountTarget],
         has_virtual_routing: bool,
+        routes: &RouteCache,
         counts: &mut [ConnectionCount],
     ) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let warnings = state.examine(targets, has_virtual_routing).unwrap_or_else(|error| {
+        let warnings = state.examine(targets, has_virtual_routing, routes).unwrap_or_else(|error| {
             if !std::mem::replace(&mut state.has_failed, true) {
                 warn!("cannot observe the drained TCP connections, so one that hangs is not reset: {error}");
             }
@@ -69,6 +70,7 @@ impl State {
         &mut self,
         targets: &[CountTarget],
         has_virtual_routing: bool,
+        routes: &RouteCache,
     ) -> io::Result<FxHashMap<IpAddr, DrainWarning>> {
         let observer = match &mut self.observer {
             Some(observer) => observer,
@@ -81,13 +83,14 @@ impl State {
             return Ok(warnings);
         }
 
-        let mut kernel = Kernel { lookups: Lookups::new(KnownPaths::new()?)?, sockets: Requests::new()? };
+        let mut kernel = Kernel { lookups: Lookups::new(routes.take()?)?, sockets: Requests::new()? };
         observer.record_working_routes(&mut kernel.lookups);
         for connection in retransmitting {
             if let Some(warning) = observer.reset_if_hanging(connection, has_virtual_routing, &mut kernel) {
                 warnings.entry(connection.local.ip()).or_insert(warning);
             }
         }
+        routes.store(kernel.lookups.into_paths());
         Ok(warnings)
     }
 }
