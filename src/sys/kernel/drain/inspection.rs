@@ -180,13 +180,22 @@ impl<'a> Inspection<'a> {
         match self.reply_path(connection) {
             Path::OnLink(interface) | Path::Router(interface, _) if interface == self.target.interface() => {
                 if self.verified.insert(vip) && !self.lookups.is_delivered(interface, client, vip) {
-                    self.warn(DrainWarning::NotDelivered(vip));
+                    self.warn_of_lost_delivery(vip, client);
                 }
             }
             // What is left is typically the default route of a management network.
             Path::Router(..) if self.target.is_routed_by_master(client) => self.warn_of_lost_route(client),
             Path::NoRoute => self.warn_of_lost_route(client),
             Path::OnLink(_) | Path::Router(..) | Path::Local | Path::Other => {}
+        }
+    }
+
+    /// A reverse path filter also stops the delivery if the route to the client has gone since it was looked up.
+    fn warn_of_lost_delivery(&mut self, vip: IpAddr, client: IpAddr) {
+        if self.lookups.current_path(Some(vip), client) == Path::NoRoute {
+            self.warn_of_lost_route(client);
+        } else {
+            self.warn(DrainWarning::NotDelivered(vip));
         }
     }
 

@@ -53,12 +53,12 @@ impl Lookups {
 
     /// Returns the path of the packets that this host sends to `destination`.
     pub(super) fn path(&mut self, source: Option<IpAddr>, destination: IpAddr) -> Path {
-        let look_up = || match self.requests.get(GetRoute(lookup(source, destination))) {
-            Ok(NewRoute(route)) => path_of(&route),
-            Err(error) if error.kind() == io::ErrorKind::NetworkUnreachable => Path::NoRoute,
-            Ok(_) | Err(_) => Path::Other,
-        };
-        self.paths.get(source, destination, look_up)
+        self.paths.get(source, destination, || look_up_path(&mut self.requests, source, destination))
+    }
+
+    /// Like [`Self::path`], but ignores the result of an earlier lookup.
+    pub(super) fn current_path(&mut self, source: Option<IpAddr>, destination: IpAddr) -> Path {
+        look_up_path(&mut self.requests, source, destination)
     }
 
     /// Whether a segment from `client` to `vip` that arrives on `interface` is delivered to this host.
@@ -133,6 +133,14 @@ fn parse_neighbor(entry: &NeighbourMessage) -> Option<(IpAddr, MacAddr)> {
         }
     }
     address.zip(mac)
+}
+
+fn look_up_path(requests: &mut Requests, source: Option<IpAddr>, destination: IpAddr) -> Path {
+    match requests.get(GetRoute(lookup(source, destination))) {
+        Ok(NewRoute(route)) => path_of(&route),
+        Err(error) if error.kind() == io::ErrorKind::NetworkUnreachable => Path::NoRoute,
+        Ok(_) | Err(_) => Path::Other,
+    }
 }
 
 fn lookup(source: Option<IpAddr>, destination: IpAddr) -> RouteMessage {

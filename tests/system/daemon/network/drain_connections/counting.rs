@@ -58,8 +58,8 @@ fn a_route_that_changes_during_a_drain_ends_it() {
         lab.bridge.ip("address add 192.0.2.254/24 dev br0");
         lab.host(2).ip("route add 198.51.100.0/24 via 10.0.0.254");
         let old = lab.host(1);
-        // With a reverse path filter, a change during a count also stops the delivery, which has another message.
-        old.set_sysctl("net/ipv4/conf/eth0/rp_filter", "0");
+        // With a reverse path filter, the change also stops the delivery, which must not be named as the cause.
+        old.set_sysctl("net/ipv4/conf/eth0/rp_filter", "1");
         old.ip("address add 192.0.2.1/24 dev eth0");
         // The kernel removes this route with its source address.
         old.ip("route add 198.51.100.0/24 via 192.0.2.254 src 192.0.2.1");
