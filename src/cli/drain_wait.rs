@@ -147,8 +147,13 @@ fn status(socket: &Path, names: &[String]) -> Result<Node, StatusUnavailable> {
     Ok(node)
 }
 
-/// Returns `None` while no instance is known to have a connection.
+/// Returns `None` until the connections of all instances have been counted, and while none has any.
 fn progress_line(draining: &[Instance]) -> Option<String> {
+    if draining.iter().filter_map(|instance| instance.drain.as_ref()).any(|drain| drain.connections.is_none())
+    {
+        return None;
+    }
+
     let mut parts = Vec::new();
     for instance in draining {
         if let Some(drain) = instance.drain.as_ref().filter(|drain| drain.connections > Some(0)) {
