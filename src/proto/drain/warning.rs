@@ -91,7 +91,9 @@ impl fmt::Display for DrainWarning {
             ),
             Self::Unconfirmed => f.write_str(
                 "no query of the new master arrives: the network drops packets with foreign source addresses, as IP \
-                 source guard does, or that node lacks `drain_connections`, or runs keepalived or an older vrrpd",
+                 source guard does, or that node lacks `drain_connections`, or runs keepalived or an older vrrpd; \
+                 run this version with the keyword on all nodes and turn off source guard on their ports, or remove \
+                 the keyword",
             ),
             Self::NoLongerForwarded => f.write_str(
                 "TCP connections to this node may break, because the new master has stopped confirming that it \
