@@ -7,42 +7,33 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{InitialState, Preemption, Transport, VrrpInstance};
-use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriority, master_down, skew};
+use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriority, master_down};
 
+use super::advert_timer::AdvertTimer;
 use super::advert_watch::{AdvertWatch, Adverts};
+use super::backup_timer::BackupTimer;
 use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
+use super::known_master::KnownMaster;
 use super::log_limiter::PacketMessage;
 use super::other_masters::{OtherMaster, OtherMasters};
-use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
+use super::phase::{LeaseStatus, Phase};
 use super::reason::Reason;
+use super::stall_detector::StallDetector;
 use super::state::{AdminState, Peer, State};
 use super::switchover_role::SwitchoverRole;
-use super::timing::{arrival_time, lead, next_period, stall_threshold};
+use super::takeover_cause::TakeoverCause;
+use super::timing::arrival_time;
+use super::wait::{Prerequisite, Wait, Waits};
 use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 
-/// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
-/// the protocol's own delay is too short for a busy peer to take over.
-const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
-
-/// Replaces [`MIN_HANDOVER_TIME`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
-/// member, or to take over without etcd (`on_store_loss vrrp`).
-const MIN_LEASED_HANDOVER_TIME: Duration = Duration::from_secs(3);
-
-/// The priority from which a node computes its skew time when the peer that it switched over to has failed. Healthy
-/// backups then take over before this node, and backups with failed services (priority 1) after it.
-const DEFERRED_PRIORITY: i64 = 5;
-
 /// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
 /// assumed not to use etcd, and the ordinary election decides.
 const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Extra time that a peer gets to acquire the etcd lease after it has won the VRRP election.
-const LEASE_ACQUIRE_TIME: Duration = Duration::from_secs(1);
 
 /// Performs the effects of an election immediately, so that each sees the state in which it was requested.
 pub trait Effects {
@@ -69,13 +60,8 @@ pub struct Election {
     phase: Phase,
     /// The reason for the last state change.
     reason: Reason,
-    /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
-    master_interval: AdvertInterval,
-    master: Option<Peer>,
-    /// The priority of the last master, however long ago it advertised.
-    last_master: Option<Priority>,
-    /// For how long the instance sent no advert in its last stall.
-    stall_length: Duration,
+    master: KnownMaster,
+    stalls: StallDetector,
     /// End of `vrrp_startup_delay`.
     quiet_until: Instant,
     /// Whether the instance has left INIT before, in this or a previous VRRP process.
@@ -111,10 +97,8 @@ impl Election {
             conditions: InstanceConditions::without_source(settings.priority),
             phase: Phase::Init,
             reason: Reason::Start,
-            master_interval: settings.advert_interval,
-            master: None,
-            last_master: None,
-            stall_length: Duration::ZERO,
+            master: KnownMaster::none(settings.advert_interval),
+            stalls: StallDetector::default(),
             quiet_until,
             has_run: false,
             grouped: false,
@@ -131,10 +115,10 @@ impl Election {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match &self.phase {
             Phase::Init | Phase::Fault(_) => None,
-            Phase::Backup(_) if !self.conditions.may_be_master() && self.master.is_none() => None,
-            Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
-            Phase::Backup(backup) => Some(self.end_of_wait(backup)),
-            Phase::Master(master) => Some(master.next_advert),
+            Phase::Backup(_) if !self.conditions.may_be_master() && self.master.current().is_none() => None,
+            Phase::Backup(timer) if self.waits_for_lease() => timer.lower_master_until(),
+            Phase::Backup(timer) => Some(timer.expiry(self.waits())),
+            Phase::Master(timer) => Some(timer.deadline()),
             Phase::Leaving(handover) => Some(handover.deadline()),
         }
     }
@@ -143,7 +127,10 @@ impl Election {
     pub(super) fn due(&mut self, now: Instant, out: &mut dyn Effects) {
         match self.phase {
             Phase::Init | Phase::Fault(_) => {}
-            Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
+            Phase::Backup(mut timer) if self.preempted_master().is_some() => {
+                timer.expire_lower_master(now);
+                self.phase = Phase::Backup(timer);
+            }
             Phase::Backup(_) if !self.is_due_to_claim(now) => self.expire_master(now),
             Phase::Backup(_) => self.claim(now, out),
             Phase::Master(_) => {
@@ -170,7 +157,7 @@ impl Election {
         out: &mut dyn Effects,
     ) -> bool {
         self.give_up_if_stalled(now, out);
-        let is_listening = self.detect_stall(now);
+        self.detect_stall(now);
         if self.conditions.has_services {
             self.record_other_master(now, datagram, advert);
         }
@@ -179,7 +166,9 @@ impl Election {
             Phase::Init => self.after_stop = Some(self.watch_sender(now, datagram.source, advert)),
             Phase::Fault(_) => self.phase = Phase::Fault(self.watch_sender(now, datagram.source, advert)),
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
-            Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
+            Phase::Master(_) if self.is_listening() => {
+                self.receive_in_stall(now, datagram.source, advert, out)
+            }
             Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
             Phase::Leaving(handover) => self.receive_in_handover(handover, now, datagram.source, advert),
         }
@@ -202,7 +191,7 @@ impl Election {
         if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
             self.after_stop = Some(self.watch(Some(peer), now, interval));
         }
-        self.master = None;
+        self.master.forget();
         self.has_run |= self.phase != Phase::Init;
         self.phase = Phase::Init;
         self.reason = Reason::Stop;
@@ -221,7 +210,7 @@ impl Election {
         if self.has_run || !starts_as_master {
             self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
         } else if self.is_quiet(now) {
-            self.phase = Phase::Backup(Backup::waiting(self.quiet_until, Wait::OwnInterval));
+            self.phase = Phase::Backup(BackupTimer::start(self.quiet_until, Wait::OwnInterval));
         } else if self.grouped {
             self.enter_backup(now, Wait::OwnInterval, Reason::Start, out);
         } else {
@@ -235,26 +224,29 @@ impl Election {
     fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
         self.reason = why;
         let is_initial = self.phase == Phase::Init;
-        self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), wait));
+        self.phase = Phase::Backup(BackupTimer::start(now.max(self.quiet_until), wait));
         info!(instance = %self.name, "Entering BACKUP STATE{}", if is_initial { " (init)" } else { "" });
         out.apply(self, Effect::Entered(State::Backup));
     }
 
-    fn wait(&self, wait: Wait) -> Duration {
-        let priority = self.conditions.priority;
-        let interval = self.master_interval;
-        match wait {
-            Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
-            Wait::Skew => skew(priority, interval),
-            Wait::Handover => self.handover_time(),
-            Wait::Deferred => skew(priority.min(Priority::clamped(DEFERRED_PRIORITY)), interval),
-            Wait::Challenger => self.wait(Wait::MasterDown) + LEASE_ACQUIRE_TIME,
-            Wait::OwnInterval => self.settings.advert_interval.duration(),
-        }
+    #[inline]
+    fn waits(&self) -> Waits<'_> {
+        let prerequisite = if self.lease != LeaseStatus::Unneeded {
+            Prerequisite::Lease
+        } else if self.is_withheld {
+            Prerequisite::Services
+        } else {
+            Prerequisite::None
+        };
+        Waits::new(&self.settings, self.conditions.priority, self.master.interval(), prerequisite)
     }
 
-    fn end_of_wait(&self, backup: &Backup) -> Instant {
-        backup.since + self.wait(backup.wait)
+    fn backup_timer(&self) -> Option<&BackupTimer> {
+        if let Phase::Backup(timer) = &self.phase { Some(timer) } else { None }
+    }
+
+    fn backup_timer_mut(&mut self) -> Option<&mut BackupTimer> {
+        if let Phase::Backup(timer) = &mut self.phase { Some(timer) } else { None }
     }
 
     /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
@@ -266,63 +258,77 @@ impl Election {
         advert: &ReceivedAdvert<'_>,
         out: &mut dyn Effects,
     ) -> bool {
-        let Phase::Backup(mut backup) = self.phase else { return false };
+        let Phase::Backup(mut timer) = self.phase else { return false };
         let from = datagram.source;
-        let since = arrival_time(now, datagram.waited, advert.interval);
+        let arrived = arrival_time(now, datagram.waited, advert.interval);
 
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
-            backup.is_ready &= self.preempted_master().is_none();
-            backup.silent_since = None;
-            backup.released_by = Some(from);
-            backup.since = since;
-            backup.wait = Wait::Skew;
-            backup.lower_master_until = None;
-            self.phase = Phase::Backup(backup);
+            timer.record_resignation(from, arrived, self.waits_for_lease());
+            self.phase = Phase::Backup(timer);
             return false;
         };
+
         let peer = Peer { address: from, priority };
-
-        let is_reclaiming =
-            self.switchover_role == SwitchoverRole::Reclaiming && priority < self.conditions.priority;
-        let is_offered = is_reclaiming || self.is_offered(peer);
-        let is_accepted = self.accepts_master(priority) && !is_offered;
-        let preempt_at = match self.settings.preemption {
-            Preemption::Delayed(delay) if !is_accepted && !is_offered => {
-                backup.preempt_at.or(Some(now + delay))
-            }
-            Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
-        };
-
-        if is_accepted || preempt_at.is_some_and(|at| now < at) {
-            if self.master.is_none_or(|master| master.address != from) {
-                out.apply(self, Effect::MasterChanged);
-                debug!(instance = %self.name, %priority, "master set to {from}");
-            }
-            self.set_master(peer, advert.interval);
-            self.phase = Phase::Backup(Backup { preempt_at, ..Backup::waiting(since, Wait::MasterDown) });
-            return is_accepted;
+        let is_offered = self.is_offered(peer);
+        if self.accepts_master(priority) && !is_offered {
+            self.follow_master(peer, advert.interval, arrived, None, out);
+            return true;
         }
 
-        let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
-        backup.lower_master = Some(peer);
-        backup.lower_master_until = Some(since + timeout);
-        backup.lower_master_silent_at = since + advert.interval.duration() * 2;
-        backup.silent_since = None;
-        // A backup that waits for this master's lease may extend its timer again after each advert.
-        backup.is_extended &= self.preempted_master().is_none();
-        self.phase = Phase::Backup(backup);
-        if out.may_log(PacketMessage::Discarded) {
-            info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
+        if !is_offered && let Some(until) = timer.preemption_delayed_until(now, self.settings.preemption) {
+            self.follow_master(peer, advert.interval, arrived, Some(until), out);
+        } else {
+            self.discard_lower_master(peer, advert.interval, arrived, out);
         }
         false
+    }
+
+    fn follow_master(
+        &mut self,
+        peer: Peer,
+        interval: AdvertInterval,
+        arrived: Instant,
+        preempt_at: Option<Instant>,
+        out: &mut dyn Effects,
+    ) {
+        let Peer { address: from, priority } = peer;
+        if self.master.current().is_none_or(|master| master.address != from) {
+            out.apply(self, Effect::MasterChanged);
+            debug!(instance = %self.name, %priority, "master set to {from}");
+        }
+
+        self.master.accept(peer, interval);
+        if let Some(timer) = self.backup_timer_mut() {
+            timer.follow_master(arrived, preempt_at);
+        }
+    }
+
+    fn discard_lower_master(
+        &mut self,
+        peer: Peer,
+        interval: AdvertInterval,
+        arrived: Instant,
+        out: &mut dyn Effects,
+    ) {
+        let (timeout, awaits_lease) = (self.waits().master_down(interval), self.waits_for_lease());
+        if let Some(timer) = self.backup_timer_mut() {
+            timer.record_lower_master(peer, arrived, interval, timeout, awaits_lease);
+        }
+
+        if out.may_log(PacketMessage::Discarded) {
+            let Peer { address: from, priority } = peer;
+            info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
+        }
     }
 
     /// Restarts a backup's timer for a repetition of the last advert, which has `waited` in the socket buffer.
     #[inline]
     pub(super) fn receive_repeated(&mut self, now: Instant, waited: Duration) {
-        let arrived = arrival_time(now, waited, self.master_interval);
-        self.phase = Phase::Backup(Backup::waiting(arrived, Wait::MasterDown));
+        let arrived = arrival_time(now, waited, self.master.interval());
+        if let Some(timer) = self.backup_timer_mut() {
+            timer.follow_master(arrived, None);
+        }
     }
 
     /// Whether a backup accepts a master with `priority` instead of preempting it.
@@ -333,17 +339,13 @@ impl Election {
             || !self.conditions.may_be_master()
     }
 
-    /// Accepts a peer as master, and adopts its advert interval.
-    fn set_master(&mut self, peer: Peer, interval: AdvertInterval) {
-        self.master = Some(peer);
-        self.last_master = Some(peer.priority);
-        self.master_interval = interval;
-    }
-
     /// Whether the instance is a backup whose master-down timer has expired.
     pub fn is_due_to_claim(&self, now: Instant) -> bool {
-        self.conditions.may_be_master()
-            && matches!(self.phase, Phase::Backup(backup) if now >= self.end_of_wait(&backup))
+        self.conditions.may_be_master() && self.has_timer_expired(now)
+    }
+
+    fn has_timer_expired(&self, now: Instant) -> bool {
+        self.backup_timer().is_some_and(|timer| timer.expiry(self.waits()) <= now)
     }
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
@@ -362,9 +364,10 @@ impl Election {
     /// Enters MASTER (RFC 9568 §6.4.2). The advert is sent first, so that peers receive it before any slow
     /// action runs.
     fn become_master(&mut self, now: Instant, out: &mut dyn Effects) {
-        self.master_interval = self.settings.advert_interval;
-        let why = self.describe_claim();
-        self.reason = self.reason_to_claim(now);
+        self.master.use_own_interval(self.settings.advert_interval);
+        let cause = self.takeover_cause(now);
+        let why = cause.as_ref().map_or("address owner".to_owned(), ToString::to_string);
+        self.reason = cause.as_ref().map_or(Reason::Start, TakeoverCause::reason);
 
         self.enter_master_phase(now);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
@@ -380,80 +383,44 @@ impl Election {
         out.apply(self, Effect::Entered(State::Master));
     }
 
-    /// Returns the reason for becoming MASTER as text for the log.
-    fn describe_claim(&self) -> String {
-        let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
-        // A wait for the sync group has replaced the skew time of all members but the last.
-        if let Some(from) = backup.released_by
-            && backup.wait != Wait::Deferred
-        {
-            return format!("{from} stepped down");
-        }
-
-        let master_address = self.master.map(|master| master.address);
-        match (backup.wait, master_address) {
-            (Wait::Skew, Some(from)) => format!("{from} stepped down"),
-            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "no other node took over".to_owned(),
-            (_, Some(from)) => {
-                format!("no advert from a higher-priority master; the last master was {from}")
-            }
-            (_, None) => "no advert from a higher-priority master".to_owned(),
-        }
-    }
-
-    /// Returns the reason for becoming MASTER for status output.
-    fn reason_to_claim(&self, now: Instant) -> Reason {
-        let Phase::Backup(backup) = self.phase else { return Reason::Start };
-        if self.switchover_role == SwitchoverRole::Reclaiming
-            && let Some(lower) = backup.lower_master
-        {
-            return Reason::Preempted(lower.address, lower.priority);
-        }
-        if now < self.end_of_wait(&backup) {
-            // The timer of another member of the sync group has expired.
-            return Reason::Group;
-        }
-
-        let master_address = self.master.map(|master| master.address);
-        if backup.wait == Wait::Skew
-            && let Some(from) = master_address
-        {
-            Reason::Release(from)
-        } else if backup.wait == Wait::OwnInterval {
-            Reason::Start
-        } else if let Some(lower) = backup.lower_master {
-            Reason::Preempted(lower.address, lower.priority)
-        } else {
-            Reason::MasterDown(now.since(backup.since), master_address)
-        }
+    /// Returns `None` unless the instance is a backup.
+    fn takeover_cause(&self, now: Instant) -> Option<TakeoverCause> {
+        let timer = *self.backup_timer()?;
+        Some(TakeoverCause::new(now, timer, self.waits(), self.master.current(), self.switchover_role))
     }
 }
 
 /// Active, which keepalived and RFC 5798 call Master (§6.4.3).
 impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant) {
-        self.master = None;
+        self.master.forget();
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
         }
-        self.phase = Phase::Master(Master::new(last_advert, self.settings.advert_interval.duration()));
+        self.stalls.restart();
+        self.phase = Phase::Master(AdvertTimer::start(last_advert, self.settings.advert_interval.duration()));
+    }
+
+    #[inline]
+    fn advert_timer(&self) -> Option<&AdvertTimer> {
+        if let Phase::Master(timer) = &self.phase { Some(timer) } else { None }
     }
 
     fn advertise_if_due(&mut self, now: Instant, out: &mut dyn Effects) {
-        let Phase::Master(master) = &mut self.phase else { return };
-        if now < master.next_advert {
+        let Phase::Master(timer) = self.phase else { return };
+        if now < timer.deadline() {
             return;
         }
 
-        if master.listening {
+        if self.stalls.is_listening() {
             info!(
                 instance = %self.name,
                 "no advert from a higher-priority master after the stall; staying in MASTER STATE"
             );
             self.resume_advertising(now, out);
         } else {
-            let next = next_period(master.next_advert, self.settings.advert_interval.duration(), now);
+            let next = timer.following_deadline(now, self.settings.advert_interval.duration());
             self.advertise_until(now, next, out);
         }
     }
@@ -468,25 +435,24 @@ impl Election {
     }
 
     /// Restarts the advert timer for a periodic advert that is on time, and returns the next deadline. The caller sends
-    /// the advert. Returns `None`, and does nothing, in any other case.
-    ///
-    /// `ahead` counts the batches of adverts that other instances must send at the same time. If there are any, this
-    /// instance's next advert is scheduled slightly early, so that they do not delay each other.
+    /// the advert. Returns `None`, and does nothing, in any other case. See [`AdvertTimer::deadline_if_on_time`].
     #[inline]
     pub(super) fn take_periodic_advert(&mut self, now: Instant, ahead: usize) -> Option<Instant> {
-        let Phase::Master(master) = &mut self.phase else { return None };
-        let interval = self.settings.advert_interval.duration();
-        let period = if ahead == 0 { interval } else { interval - lead(ahead, interval) };
-        let next = master.next_advert + period;
-
-        // A master that is late by a whole interval may have been stalled.
-        let is_ordinary = !master.listening && master.next_advert <= now && now < next;
-        if !is_ordinary || self.settings.timer_expired_backup.is_some() {
+        if self.stalls.is_listening() || self.settings.timer_expired_backup.is_some() {
             return None;
         }
-
-        master.record_advert(now, next);
+        let interval = self.settings.advert_interval.duration();
+        let next = self.advert_timer()?.deadline_if_on_time(now, interval, ahead)?;
+        self.record_advert(now, next);
         Some(next)
+    }
+
+    #[inline]
+    fn record_advert(&mut self, now: Instant, next: Instant) {
+        if let Phase::Master(timer) = &mut self.phase {
+            timer.record_advert(now, next);
+            self.stalls.record_advert();
+        }
     }
 
     /// Sends an advert now, and restarts the advert timer.
@@ -494,12 +460,9 @@ impl Election {
         self.advertise_until(now, now + self.settings.advert_interval.duration(), out);
     }
 
-    /// Sends an advert now, and schedules the next one for `next`. Periodic adverts count from their planned
-    /// time, so that delays do not accumulate.
+    /// Sends an advert now, and schedules the next one for `next`.
     fn advertise_until(&mut self, now: Instant, next: Instant, out: &mut dyn Effects) {
-        if let Phase::Master(master) = &mut self.phase {
-            master.record_advert(now, next);
-        }
+        self.record_advert(now, next);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
     }
 
@@ -630,12 +593,12 @@ impl Election {
     /// already.
     fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         out.apply(self, Effect::RemoveVips);
-        self.set_master(peer, interval);
+        self.master.accept(peer, interval);
 
         let was_offered = self.handover().is_some_and(Handover::is_offer);
         let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
             self.switchover_role.reason(Some(peer.into()))
-        } else if matches!(&self.phase, Phase::Master(master) if master.listening) {
+        } else if self.is_listening() {
             Reason::Stalled
         } else {
             Reason::HigherPriority(peer.address, peer.priority)
@@ -686,8 +649,8 @@ impl Election {
     }
 
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
-        let Phase::Master(master) = &mut self.phase else { return false };
-        master.take_answer_slot(now, gap, by_advert)
+        let Phase::Master(timer) = &mut self.phase else { return false };
+        timer.take_answer_slot(now, gap, by_advert)
     }
 
     /// Makes a master send priority 0, release its VIPs and enter BACKUP. It becomes MASTER again after `wait`
@@ -731,7 +694,7 @@ impl Election {
             Phase::Init if !waiting => self.leave_init(now, out),
             Phase::Fault(_) if !faulty && !waiting => self.leave_fault(now, out),
             Phase::Fault(_) if !before.can_advertise() => {
-                self.phase = Phase::Fault(self.watch(None, now, self.master_interval))
+                self.phase = Phase::Fault(self.watch(None, now, self.master.interval()))
             }
             Phase::Master(_) | Phase::Leaving(_) if !self.conditions.may_be_master() => {
                 self.release_under(before, out);
@@ -746,7 +709,7 @@ impl Election {
                 if before.admin_state == AdminState::Maintenance {
                     info!(instance = %self.name, "maintenance mode has ended");
                 }
-                self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), Wait::MasterDown));
+                self.phase = Phase::Backup(BackupTimer::start(now.max(self.quiet_until), Wait::MasterDown));
             }
             Phase::Init | Phase::Fault(_) | Phase::Backup(_) => {}
         }
@@ -756,7 +719,7 @@ impl Election {
     /// 0 advert, if any interface can still carry it.
     fn release_under(&mut self, before: InstanceConditions, out: &mut dyn Effects) {
         let conditions = std::mem::replace(&mut self.conditions, before);
-        // A later one would restart the skew time of the backups.
+        // During a handover, a priority 0 advert would restart the backups' skew time.
         if !self.is_handing_over() {
             self.send_release(conditions.release_path, out);
         }
@@ -777,9 +740,9 @@ impl Election {
 
     fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master_interval));
+        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master.interval()));
         self.reason = Reason::Fault;
-        self.master = None;
+        self.master.forget();
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
         out.apply(self, Effect::Entered(State::Fault));
     }
@@ -789,7 +752,7 @@ impl Election {
             // A peer whose neighbor entry for this node expired during the fault could not send its adverts here.
             out.apply(self, Effect::AnnounceSource);
         }
-        self.master_interval = self.settings.advert_interval;
+        self.master.use_own_interval(self.settings.advert_interval);
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
     }
 
@@ -828,9 +791,9 @@ impl Election {
         // Only VRRPv3 learns the interval from a master.
         let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
         let keeps_learned_interval =
-            stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.is_some();
+            stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.current().is_some();
         if !keeps_learned_interval {
-            self.master_interval = settings.advert_interval;
+            self.master.use_own_interval(settings.advert_interval);
         }
 
         self.settings = settings;
@@ -880,7 +843,8 @@ impl Election {
         self.enter_master_phase(last_advert);
 
         // A new process has no queued adverts that would show another master.
-        if self.listen_if_stalled(now, self.settings.advert_interval.duration()) {
+        self.listen_if_stalled(now, self.settings.advert_interval.duration());
+        if self.is_listening() {
             out.apply(self, Effect::BlockVips);
         } else {
             self.advertise(now, out);
@@ -893,18 +857,11 @@ impl Election {
 
 /// Stalls: periods in which this process or the whole machine did not run.
 impl Election {
-    /// Accounts for a system suspend of length `time`, which the monotonic clock left out. The next advert is
-    /// due that much earlier, unless a peer may have taken over.
+    /// Accounts for a system suspend of length `time`, which the monotonic clock left out.
     pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn Effects) {
-        let listening_time = self.listening_time();
-        let Phase::Master(master) = &mut self.phase else { return };
-        master.asleep += time;
-        master.next_advert = if master.listening {
-            // No adverts were received during the suspend, so the listening period starts again.
-            now + listening_time
-        } else {
-            master.next_advert - time
-        };
+        let listening_end = now + self.listening_time();
+        let Phase::Master(timer) = &mut self.phase else { return };
+        self.stalls.record_suspend(time, listening_end, timer);
 
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
@@ -916,49 +873,16 @@ impl Election {
     /// A pause that lasts until the master-down timer expires makes that wake-up at least one interval late. A wake-up at
     /// the expiry itself could be late by as little as an ordinary scheduling delay.
     pub fn pause_check(&self) -> Option<Instant> {
-        self.master_expiry().map(|expiry| expiry - self.master_interval.duration())
+        let expiry = self.backup_timer()?.master_expiry(self.waits(), self.waits_for_lease())?;
+        Some(expiry - self.master.interval().duration())
     }
 
-    /// Returns when a backup declares the master down, or the lower-priority master that it is preempting.
-    fn master_expiry(&self) -> Option<Instant> {
-        let Phase::Backup(backup) = &self.phase else { return None };
-        if self.preempted_master().is_some() {
-            backup.lower_master_until
-        } else if backup.wait == Wait::MasterDown {
-            Some(self.end_of_wait(backup))
-        } else {
-            None
-        }
-    }
-
-    /// Handles a wake-up of the process that was delayed by `late`. Returns whether the master-down timer was
-    /// extended.
-    ///
-    /// A delay of half an advert interval or more is often a pause of the hypervisor, which paused the master too. A
-    /// backup then waits for at least twice the delay, up to two intervals. The timer is extended only once. The same
-    /// applies to the timeout for a lower-priority master that the backup is preempting.
+    /// Handles a wake-up of the process that was delayed by `late`. Returns whether that has extended a backup's timer.
     pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
-        let interval = self.master_interval.duration();
-        let Phase::Backup(mut backup) = self.phase else { return false };
-        if late < interval / 2 || backup.is_extended {
-            return false;
-        }
-
-        let until = now + late.min(interval) * 2;
-        let Some(expiry) = self.master_expiry() else { return false };
-        if expiry >= until {
-            return false;
-        }
-
-        if self.preempted_master().is_some() {
-            backup.lower_master_until = Some(until);
-        } else {
-            let extension = until.since(expiry);
-            backup.since = backup.since + extension;
-        }
-        backup.is_extended = true;
-        self.phase = Phase::Backup(backup);
-        true
+        let Phase::Backup(mut timer) = self.phase else { return false };
+        let is_extended = timer.extend(now, late, self.waits(), self.waits_for_lease());
+        self.phase = Phase::Backup(timer);
+        is_extended
     }
 
     /// Returns how long a stalled master waits for the adverts of a peer that may have replaced it. One that would
@@ -971,38 +895,29 @@ impl Election {
         }
     }
 
-    /// Detects a stall: the master has not advertised within its peers' timeout, and may have been replaced.
-    /// It then keeps the VIPs but listens for another master before it advertises again. Returns whether it
-    /// is listening.
-    fn detect_stall(&mut self, now: Instant) -> bool {
-        self.listen_if_stalled(now, self.listening_time())
+    fn detect_stall(&mut self, now: Instant) {
+        self.listen_if_stalled(now, self.listening_time());
     }
 
-    fn listen_if_stalled(&mut self, now: Instant, time: Duration) -> bool {
-        let Phase::Master(master) = &mut self.phase else { return false };
-        if !master.listening && master.since_last_advert(now) > stall_threshold(&self.settings) {
-            warn!(
-                instance = %self.name,
-                silent_ms = master.since_last_advert(now).as_millis(),
-                "this node was stalled, so another node may have become MASTER"
-            );
-            self.stall_length = master.since_last_advert(now);
-            master.listening = true;
-            master.next_advert = now + time;
+    fn listen_if_stalled(&mut self, now: Instant, time: Duration) {
+        if let Phase::Master(timer) = &mut self.phase {
+            self.stalls.detect(now, time, &self.settings, timer);
         }
-        master.listening
+    }
+
+    fn is_listening(&self) -> bool {
+        self.advert_timer().is_some() && self.stalls.is_listening()
     }
 
     /// Whether the instance is a stalled master, which must listen for another master before it advertises or
     /// announces its VIPs.
     pub fn is_stalled(&self, now: Instant) -> bool {
-        let Phase::Master(master) = &self.phase else { return false };
-        master.listening || master.since_last_advert(now) > stall_threshold(&self.settings)
+        self.advert_timer().is_some_and(|timer| self.stalls.is_stalled(now, &self.settings, timer))
     }
 
     /// Returns for how long the instance sent no advert in its last stall.
     pub fn stall_length(&self) -> Duration {
-        self.stall_length
+        self.stalls.last_length()
     }
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
@@ -1030,21 +945,11 @@ impl Election {
         }
     }
 
-    /// Implements `timer_expired_backup`: a master that was stalled for longer than its best peer's master-down
-    /// interval has certainly been replaced. It removes its VIPs at once, without a priority 0 advert.
+    /// Makes a master that has certainly been replaced remove its VIPs at once, without a priority 0 advert.
     pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut dyn Effects) {
-        let Phase::Master(master) = &self.phase else { return };
-        let Some(best) = self.settings.timer_expired_backup else { return };
-
-        let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
-        let silent = master.since_last_advert(now);
-        if silent >= timeout {
-            warn!(
-                instance = %self.name,
-                silent_ms = silent.as_millis(),
-                "this node was stalled for so long that a peer has taken over; returning to BACKUP"
-            );
-            self.stall_length = silent;
+        if let Phase::Master(timer) = &self.phase
+            && self.stalls.detect_replacement(now, &self.settings, timer)
+        {
             out.apply(self, Effect::RemoveVips);
             self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
         }
@@ -1060,13 +965,13 @@ impl Election {
 
     /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
     pub fn is_ready_to_claim(&self) -> bool {
-        self.conditions.may_be_master() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
+        self.conditions.may_be_master() && self.backup_timer().is_some_and(BackupTimer::is_ready)
     }
 
     /// Whether the instance is a backup that only its skew time still keeps from claiming the VIPs, if anything does.
     pub fn is_about_to_claim(&self) -> bool {
-        let Phase::Backup(backup) = self.phase else { return false };
-        self.conditions.may_be_master() && (backup.is_ready || backup.wait == Wait::Skew)
+        let Some(timer) = self.backup_timer() else { return false };
+        self.conditions.may_be_master() && (timer.is_ready() || timer.wait() == Wait::Skew)
     }
 
     /// Whether the instance is a backup that accepts a current master.
@@ -1076,14 +981,10 @@ impl Election {
 
     /// Restarts the expired master-down timer, because other members of the sync group still have a master.
     pub fn wait_for_group(&mut self, now: Instant) {
-        self.expire_lower_master(now);
-        if let Phase::Backup(backup) = &mut self.phase {
+        if let Phase::Backup(timer) = &mut self.phase {
             debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
-            backup.silent_since.get_or_insert(backup.since);
-            backup.since = now;
-            backup.wait = Wait::MasterDown;
-            backup.is_ready = true;
-            self.master = None;
+            timer.wait_for_group(now);
+            self.master.forget();
         }
     }
 
@@ -1130,9 +1031,9 @@ impl Election {
             // The scripts for MASTER run again, so `notify_master_rx_lower_pri` is not needed.
             out.apply(self, Effect::AnswerLowerPriority { is_answered: false });
         } else if self.may_claim()
-            && let Phase::Backup(backup) = &mut self.phase
+            && let Phase::Backup(timer) = &mut self.phase
         {
-            backup.lower_master = self.master;
+            timer.record_reclaim(self.master.current());
             self.become_master(now, out);
         }
     }
@@ -1140,46 +1041,33 @@ impl Election {
     /// After the master has sent priority 0, lengthens this backup's wait so that other healthy backups
     /// become MASTER first.
     pub fn defer_to_other_backups(&mut self) {
-        if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
-            backup.wait = Wait::Deferred;
-            self.master = None;
+        if let Phase::Backup(timer) = &mut self.phase
+            && timer.wait() == Wait::Skew
+        {
+            timer.defer();
+            self.master.forget();
         }
     }
 
     /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
     /// time of the lowest priority.
     pub(crate) fn handover_time(&self) -> Duration {
-        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
-        if self.lease != LeaseStatus::Unneeded {
-            // A peer that finds the lease still held waits its skew time again, and must then acquire the
-            // lease.
-            (time * 2 + LEASE_ACQUIRE_TIME).max(MIN_LEASED_HANDOVER_TIME)
-        } else if self.is_withheld {
-            // Without a margin, this node and a peer at priority 1 would become MASTER together and both
-            // start their services.
-            time + MIN_HANDOVER_TIME
-        } else {
-            time
-        }
+        self.waits().of(Wait::Handover)
     }
 
-    /// Whether an advert shows the master handing the VIPs back after a switchover, by dropping its priority to 1.
-    /// Always false outside [`AdminState::Hold`], and for a master whose priority was already 1.
+    /// Whether an advert shows a master that hands the VIPs back after a switchover: this node is reclaiming them, or
+    /// holds while that master drops its priority to 1.
     fn is_offered(&self, sender: Peer) -> bool {
-        let lowest = Priority::clamped(1);
-        self.conditions.admin_state == AdminState::Hold
-            && sender.priority == lowest
-            && self.conditions.priority > lowest
-            && self.master.is_some_and(|master| master.address == sender.address && master.priority > lowest)
+        let is_reclaiming = self.switchover_role == SwitchoverRole::Reclaiming;
+        let is_handed_back =
+            self.conditions.admin_state == AdminState::Hold && self.master.has_dropped_to_lowest(sender);
+        sender.priority < self.conditions.priority && (is_reclaiming || is_handed_back)
     }
 
     /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
     fn expire_master(&mut self, now: Instant) {
-        if let Phase::Backup(backup) = self.phase
-            && !self.conditions.may_be_master()
-            && now >= self.end_of_wait(&backup)
-        {
-            self.master = None;
+        if !self.conditions.may_be_master() && self.has_timer_expired(now) {
+            self.master.forget();
         }
     }
 }
@@ -1250,19 +1138,20 @@ impl Election {
 
     /// Returns since when a master has been advertising without a stall or a handover.
     pub fn advertising_since(&self) -> Option<Instant> {
-        if let Phase::Master(master) = self.phase { Some(master.since) } else { None }
+        self.advert_timer().map(AdvertTimer::since)
     }
 
     /// Restores the master down timer of a backup that is in its skew time, but no longer outranks the master that has
     /// advertised since its priority 0.
     pub(super) fn accept_master_unless_outranked(&mut self) {
-        if let Phase::Backup(backup) = self.phase
-            && backup.wait == Wait::Skew
-            && let Some(master) = backup.live_lower_master()
+        if let Phase::Backup(mut timer) = self.phase
+            && timer.wait() == Wait::Skew
+            && let Some(master) = timer.live_lower_master()
             && self.accepts_master(master.priority)
         {
-            self.set_master(master, self.master_interval);
-            self.phase = Phase::Backup(Backup::waiting(backup.since, Wait::MasterDown));
+            self.master.accept(master, self.master.interval());
+            timer.follow_master(timer.since(), None);
+            self.phase = Phase::Backup(timer);
         }
     }
 }
@@ -1283,8 +1172,7 @@ impl Election {
     /// Returns when `master` will have been silent for the master down interval. That is when a backup takes over, so
     /// the services of a failover wait no longer than its election.
     fn silent_at(&self, master: &OtherMaster) -> Instant {
-        master.arrived_at()
-            + master_down(self.priority(), master.interval(), self.settings.down_timer_adverts)
+        master.arrived_at() + self.waits().master_down(master.interval())
     }
 
     fn live_masters(&self, now: Instant) -> impl Iterator<Item = &OtherMaster> {
@@ -1362,39 +1250,28 @@ impl Election {
 
     /// Whether the instance has won the election and only waits for its lease.
     pub fn waits_for_lease(&self) -> bool {
-        self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
+        self.lacks_lease() && self.backup_timer().is_some_and(BackupTimer::is_ready)
     }
 
     /// Records that the master-down timer has expired. The etcd lease is then requested until a master advertises.
     pub fn wait_for_lease(&mut self, now: Instant) {
-        self.expire_lower_master(now);
-        if let Phase::Backup(backup) = &mut self.phase {
-            match backup.live_lower_master() {
-                Some(Peer { address: from, priority }) => {
-                    info!(
-                        instance = %self.name,
-                        "{from} is MASTER with the lower priority {priority}; requesting its lease"
-                    );
-                }
-                None => info!(instance = %self.name, "no advert from a master; requesting the lease"),
+        let Phase::Backup(timer) = &mut self.phase else { return };
+        timer.wait_for_lease(now);
+        match timer.live_lower_master() {
+            Some(Peer { address: from, priority }) => {
+                info!(
+                    instance = %self.name,
+                    "{from} is MASTER with the lower priority {priority}; requesting its lease"
+                );
             }
-            backup.is_ready = true;
+            None => info!(instance = %self.name, "no advert from a master; requesting the lease"),
         }
     }
 
     /// Returns the lower-priority master whose etcd lease this instance is waiting for. That master stops its
     /// services before it releases the lease.
     pub fn preempted_master(&self) -> Option<Peer> {
-        let Phase::Backup(backup) = self.phase else { return None };
-        if self.waits_for_lease() { backup.live_lower_master() } else { None }
-    }
-
-    /// Clears the record of a lower-priority master that has timed out. The lease is then requested as after
-    /// any failed master.
-    fn expire_lower_master(&mut self, now: Instant) {
-        if let Phase::Backup(backup) = &mut self.phase {
-            backup.lower_master_until.take_if(|ends| *ends <= now);
-        }
+        if self.waits_for_lease() { self.backup_timer()?.live_lower_master() } else { None }
     }
 
     /// Leaves MASTER for a higher-priority node, which advertises or has requested the lease. The priority 0 advert
@@ -1505,7 +1382,7 @@ impl Election {
     /// Whether the instance is a master that is neither listening after a stall nor handing its VIPs over.
     #[inline]
     pub(super) fn is_advertising(&self) -> bool {
-        matches!(self.phase, Phase::Master(Master { listening: false, .. }))
+        self.advert_timer().is_some() && !self.stalls.is_listening()
     }
 
     /// Whether `vrrp_startup_delay` is still running, during which received packets are ignored.
@@ -1528,29 +1405,26 @@ impl Election {
 
     /// Returns the address and priority of the master that the instance currently accepts.
     pub fn master(&self) -> Option<Peer> {
-        if self.waits_for_lease() { None } else { self.master }
+        if self.waits_for_lease() { None } else { self.master.current() }
     }
 
     /// Like [`Self::master`], but also while the instance waits for its lease.
     #[inline]
     pub(super) fn accepted_master(&self) -> Option<Peer> {
-        self.master
+        self.master.current()
     }
 
     /// Returns the peer that currently advertises as master, unless it has sent priority 0.
     pub fn active_master(&self) -> Option<Peer> {
-        let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
+        if self.backup_timer()?.wait() != Wait::MasterDown {
+            return None;
+        }
         self.master().or_else(|| self.preempted_master())
     }
 
     /// Returns the router from which a backup would take over now, if that has resigned or is still advertising.
     pub fn predecessor(&self, now: Instant) -> Option<IpAddr> {
-        let Phase::Backup(backup) = self.phase else { return None };
-        let preempted = match self.switchover_role {
-            SwitchoverRole::Reclaiming => self.master,
-            _ => backup.live_lower_master().filter(|_| now < backup.lower_master_silent_at),
-        };
-        preempted.map(|peer| peer.address).or(backup.released_by)
+        self.takeover_cause(now)?.predecessor()
     }
 
     /// Returns when a backup will take over from its [`Self::predecessor`], if that is within two advert intervals.
@@ -1558,23 +1432,23 @@ impl Election {
         if self.predecessor(now).is_none() || !self.conditions.may_be_master() || self.is_ready_to_claim() {
             return None;
         }
-        self.deadline().filter(|at| *at <= now + self.master_interval.duration() * 2)
+        self.deadline().filter(|at| *at <= now + self.master.interval().duration() * 2)
     }
 
     /// Returns the priority of the last master that the instance accepted, even if that master is gone.
     pub fn last_master(&self) -> Option<Priority> {
-        self.last_master
+        self.master.last_priority()
     }
 
     /// Returns the interval on which the master-down timer is based: the last master's, or the instance's
     /// own.
     pub fn master_interval(&self) -> AdvertInterval {
-        self.master_interval
+        self.master.interval()
     }
 
     /// Returns when the instance last advertised; `None` if it is not MASTER, or is handing its VIPs over.
     pub fn last_advert(&self) -> Option<Instant> {
-        if let Phase::Master(master) = self.phase { Some(master.last_advert) } else { None }
+        self.advert_timer().map(AdvertTimer::last_advert)
     }
 
     /// Returns whether the instance receives valid adverts from a master.
@@ -1583,13 +1457,10 @@ impl Election {
             Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
             Phase::Init => self.after_stop.map_or(Adverts::Unknown, |watch| watch.at(now)),
             Phase::Fault(_) => Adverts::Unknown,
-            Phase::Backup(Backup { lower_master, lower_master_until: Some(until), .. }) if now < until => {
-                AdvertWatch::new(lower_master, until).at(now)
-            }
-            Phase::Backup(backup) => {
-                let since = backup.silent_since.unwrap_or(backup.since);
-                self.watch(self.active_master(), since, self.master_interval).at(now)
-            }
+            Phase::Backup(timer) => match timer.lower_master_until() {
+                Some(until) if now < until => AdvertWatch::new(timer.lower_master(), until).at(now),
+                _ => self.watch(self.active_master(), timer.silent_since(), self.master.interval()).at(now),
+            },
             Phase::Master(_) | Phase::Leaving(_) => match self.conditions.awaited_master {
                 Some(awaited) => Adverts::From(awaited.peer.address, awaited.peer.priority),
                 None => Adverts::Absent,

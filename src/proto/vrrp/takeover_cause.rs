@@ -1,0 +1,89 @@
+//! Derives why, and from which router, a backup takes over.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use vrrpd_model::units::Instant;
+
+use super::backup_timer::BackupTimer;
+use super::reason::Reason;
+use super::state::Peer;
+use super::switchover_role::SwitchoverRole;
+use super::wait::{Wait, Waits};
+
+/// The circumstances in which a backup would become MASTER at one moment. It is displayed as the reason for the log.
+pub(super) struct TakeoverCause {
+    now: Instant,
+    timer: BackupTimer,
+    has_timer_expired: bool,
+    /// The master that the backup has been accepting.
+    master: Option<Peer>,
+    /// Whether a switchover takes the VIPs back.
+    is_reclaiming: bool,
+}
+
+impl TakeoverCause {
+    pub(super) fn new(
+        now: Instant,
+        timer: BackupTimer,
+        waits: Waits<'_>,
+        master: Option<Peer>,
+        role: SwitchoverRole,
+    ) -> Self {
+        let has_timer_expired = timer.expiry(waits) <= now;
+        Self { now, timer, has_timer_expired, master, is_reclaiming: role == SwitchoverRole::Reclaiming }
+    }
+
+    /// Returns the reason for status output.
+    pub(super) fn reason(&self) -> Reason {
+        let preempted =
+            self.timer.lower_master().map(|lower| Reason::Preempted(lower.address, lower.priority));
+        if self.is_reclaiming
+            && let Some(preempted) = preempted
+        {
+            return preempted;
+        }
+        if !self.has_timer_expired {
+            // The timer of another member of the sync group has expired.
+            return Reason::Group;
+        }
+
+        match (self.timer.wait(), self.master_address(), preempted) {
+            (Wait::Skew, Some(from), _) => Reason::Release(from),
+            (Wait::OwnInterval, ..) => Reason::Start,
+            (_, _, Some(preempted)) => preempted,
+            (_, from, None) => Reason::MasterDown(self.now.since(self.timer.since()), from),
+        }
+    }
+
+    /// Returns the router from which the backup takes over, if that has resigned or is still advertising.
+    pub(super) fn predecessor(&self) -> Option<IpAddr> {
+        let preempted =
+            if self.is_reclaiming { self.master } else { self.timer.advertising_lower_master(self.now) };
+        preempted.map(|peer| peer.address).or(self.timer.released_by())
+    }
+
+    fn master_address(&self) -> Option<IpAddr> {
+        self.master.map(|master| master.address)
+    }
+}
+
+impl fmt::Display for TakeoverCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A wait for the sync group has replaced the skew time of all members but the last.
+        if let Some(from) = self.timer.released_by()
+            && self.timer.wait() != Wait::Deferred
+        {
+            return write!(f, "{from} stepped down");
+        }
+
+        match (self.timer.wait(), self.master_address()) {
+            (Wait::Skew, Some(from)) => write!(f, "{from} stepped down"),
+            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => f.write_str("no other node took over"),
+            (_, Some(from)) => {
+                write!(f, "no advert from a higher-priority master; the last master was {from}")
+            }
+            (_, None) => f.write_str("no advert from a higher-priority master"),
+        }
+    }
+}
