@@ -34,6 +34,7 @@ pub(crate) mod route;
 mod route_lookup;
 mod routing;
 mod rule;
+mod send_priority;
 mod sock_diag;
 pub(crate) mod sys;
 pub(crate) mod sysctl;

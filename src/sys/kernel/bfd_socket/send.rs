@@ -9,6 +9,7 @@ use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{MULTIHOP_PORT, SINGLE_HOP_PORT};
 
 use crate::kernel::device;
+use crate::kernel::send_priority::prioritize;
 
 /// The range of allowed source ports (RFC 5881 §4).
 const FIRST_PORT: u16 = 49_152;
@@ -31,6 +32,7 @@ impl BfdSender {
         let socket =
             Socket::new(Domain::for_address(neighbor), Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
         device::bind(&socket, device)?;
+        prioritize(&socket);
         let ttl = session.ttl.get().into();
         // The source address may not be configured yet.
         if session.neighbor.is_ipv4() {

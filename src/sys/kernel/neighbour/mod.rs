@@ -19,6 +19,7 @@ use vrrpd_proto::packet::neighbour::{
 };
 use vrrpd_proto::vrrp::{AddressProbe, Announcement};
 
+use super::send_priority::prioritize;
 use super::sys::packet_address;
 
 /// Sends gratuitous ARP and unsolicited neighbour advertisements through a packet socket.
@@ -32,6 +33,7 @@ impl Announcer {
     pub fn new() -> io::Result<Self> {
         // With protocol 0 the socket receives no frames.
         let socket = Socket::new(Domain::PACKET, Type::RAW.nonblocking(), None)?;
+        prioritize(&socket);
         Ok(Self { socket, forwarding: Forwarding::default() })
     }
 

@@ -10,6 +10,7 @@ use vrrpd_proto::vrrp::Transmission;
 
 use super::control::Control;
 use super::options::{INTERNETWORK_CONTROL, VRRP, receive_nothing};
+use crate::kernel::send_priority::prioritize;
 use crate::kernel::sys::set_multicast_interface;
 
 /// Length of an IPv4 header without options.
@@ -46,6 +47,7 @@ impl SendIpv4 {
         socket.set_header_included_v4(true)?;
         socket.set_multicast_loop_v4(false)?;
         receive_nothing(&socket)?;
+        prioritize(&socket);
         Ok(Self {
             socket,
             multicast_interface: None,

@@ -9,6 +9,7 @@ use vrrpd_proto::vrrp::Transmission;
 
 use super::control::Control;
 use super::options::{INTERNETWORK_CONTROL, VRRP, ignore_unsupported, receive_nothing};
+use crate::kernel::send_priority::prioritize;
 
 /// Default hop limit of multicast adverts (RFC 9568 §5.1.2.3).
 const MULTICAST_HOPS: u32 = 255;
@@ -24,6 +25,7 @@ impl SendIpv6 {
         let socket = Socket::new(Domain::IPV6, Type::RAW.nonblocking(), Some(Protocol::from(VRRP)))?;
         receive_nothing(&socket)?;
         ignore_unsupported("IPV6_TCLASS", socket.set_tclass_v6(INTERNETWORK_CONTROL.into()))?;
+        prioritize(&socket);
         socket.set_multicast_hops_v6(MULTICAST_HOPS)?;
         socket.set_multicast_loop_v6(false)?;
         // Allow a source that is not a local address, as for IPv4. Needs Linux 4.15.

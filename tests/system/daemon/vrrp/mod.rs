@@ -10,6 +10,7 @@ mod packets;
 mod preemption;
 mod priority_zero;
 mod receive_time;
+mod send_priority;
 mod simulation;
 mod split_brain;
 mod sync_groups;
