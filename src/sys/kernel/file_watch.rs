@@ -2,8 +2,8 @@
 //!
 //! The parent directories are watched, so that a file that is renamed into place or created later is seen.
 //! Files that inotify cannot cover are polled each second: those on network or pseudo file systems, and
-//! symlinks into another directory. A dead file server blocks any access forever, so each path is first
-//! accessed from a helper thread.
+//! symlinks into another directory. A hung disk or a dead file server blocks any access, so paths are accessed only
+//! from helper threads, and a file keeps its last value meanwhile.
 
 use std::collections::{HashMap, VecDeque};
 use std::ffi::OsString;
@@ -11,10 +11,12 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use nix::errno::Errno;
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 use nix::sys::statfs::{
@@ -23,7 +25,8 @@ use nix::sys::statfs::{
 };
 use tokio::task::JoinSet;
 use tracing::{info, warn};
-use vrrpd_host::resources::{blocking, shortage};
+use vrrpd_host::resources::blocking::{self, Task};
+use vrrpd_host::resources::shortage;
 use vrrpd_model::config::TrackFile;
 use vrrpd_model::units::Instant;
 use vrrpd_model::units::any_bytes::path_of;
@@ -52,7 +55,7 @@ pub struct FileUpdate {
 /// Watches tracked files and reports changes of their values.
 pub struct FileWatch {
     /// The inotify instance that watches tracked files. `None` if inotify is unavailable; then every file is polled.
-    inotify: Option<Watched<Inotify>>,
+    inotify: Option<Watched<Arc<Inotify>>>,
     directories: Vec<Directory>,
     files: Vec<WatchedFile>,
     updates: VecDeque<FileUpdate>,
@@ -60,20 +63,59 @@ pub struct FileWatch {
     next_try: Instant,
     /// The polls in progress on helper threads, with the index of each file.
     polls: JoinSet<(usize, Reading)>,
+    /// The reads in progress of files that inotify covers, at most one for each directory.
+    reads: FuturesUnordered<Task<DirectoryReading>>,
 }
 
 /// The result of reading a tracked file.
 #[derive(Debug)]
 struct Reading {
     needs_polling: bool,
+    is_symlink: bool,
     /// The contents of a tracked file; `None` if it could not be opened for lack of resources.
     text: Option<Vec<u8>>,
 }
 
-#[derive(Debug)]
+/// A helper thread's job: to watch a directory, and then to read some of its tracked files in order.
+struct DirectoryJob {
+    inotify: Option<Arc<Inotify>>,
+    directory: usize,
+    path: PathBuf,
+    /// The index and the path of each file.
+    files: Vec<(usize, String)>,
+}
+
+/// The result of a [`DirectoryJob`].
+struct DirectoryReading {
+    directory: usize,
+    watch: Option<WatchDescriptor>,
+    /// The index and the contents of each file.
+    files: Vec<(usize, Reading)>,
+}
+
+impl DirectoryJob {
+    fn run(self) -> DirectoryReading {
+        let flags = AddWatchFlags::IN_CLOSE_WRITE
+            | AddWatchFlags::IN_CREATE
+            | AddWatchFlags::IN_DELETE
+            | AddWatchFlags::IN_MOVE
+            | AddWatchFlags::IN_DELETE_SELF
+            | AddWatchFlags::IN_MOVE_SELF
+            | AddWatchFlags::IN_ONLYDIR;
+        // For a directory that is already watched, this returns the same descriptor.
+        let watch = self.inotify.and_then(|inotify| inotify.add_watch(&self.path, flags).ok());
+        let files = self.files.iter().map(|(file, path)| (*file, read_file(path))).collect();
+        DirectoryReading { directory: self.directory, watch, files }
+    }
+}
+
+#[derive(Debug, Default)]
 struct Directory {
     path: PathBuf,
     watch: Option<WatchDescriptor>,
+    /// The indices of the tracked files that must be read again, in the order of their changes.
+    changed: Vec<usize>,
+    is_being_read: bool,
 }
 
 /// A tracked file and its last reported value.
@@ -87,7 +129,9 @@ struct WatchedFile {
     value: Option<i32>,
     /// The tracked file may change without an inotify event.
     needs_polling: bool,
-    is_being_polled: bool,
+    is_symlink: bool,
+    /// A helper thread is reading the tracked file. A second read could return its result first.
+    is_being_read: bool,
     /// The invalid contents of the tracked file that were logged last, to avoid repeating the warning.
     invalid: Option<Vec<u8>>,
 }
@@ -103,19 +147,12 @@ impl FileWatch {
             updates: VecDeque::new(),
             next_try: now() + POLL_INTERVAL,
             polls: JoinSet::new(),
+            reads: FuturesUnordered::new(),
         };
         for file in files {
             watch.add(&file.path);
         }
-        let responsive = watch.responsive_directories();
-        for directory in &responsive {
-            watch.watch_directory(*directory);
-        }
-        for file in 0..watch.files.len() {
-            if responsive.contains(&watch.files[file].directory) {
-                watch.read(file);
-            }
-        }
+        watch.read_all();
         // A value of 0 is reported too, since a previous watcher may have reported another.
         let update =
             |tracked: &WatchedFile| Some(FileUpdate { path: tracked.path.clone(), value: tracked.value? });
@@ -130,9 +167,11 @@ impl FileWatch {
             if let Some(update) = self.updates.pop_front() {
                 return update;
             }
+            self.start_reads();
             let is_due = self.files.iter().any(|tracked| self.should_poll(tracked));
             tokio::select! {
                 Some(Ok((file, reading))) = self.polls.join_next() => self.finish_poll(file, reading),
+                Some(reading) = self.reads.next() => self.finish_read(reading),
                 () = sleep_until(self.next_try), if is_due => self.start_polls(),
                 // The read reports any error again.
                 _ = or_pending(self.inotify.as_ref().map(Watched::readable)) => self.read_events(),
@@ -168,84 +207,122 @@ impl FileWatch {
         let Some(name) = whole.file_name() else { return };
         let directory =
             self.directories.iter().position(|directory| directory.path == parent).unwrap_or_else(|| {
-                self.directories.push(Directory { path: parent.to_owned(), watch: None });
+                self.directories.push(Directory { path: parent.to_owned(), ..Directory::default() });
                 self.directories.len() - 1
             });
         let (path, name) = (path.to_owned(), name.to_owned());
         self.files.push(WatchedFile { path, directory, name, ..WatchedFile::default() });
     }
 
-    /// The indices of the directories whose tracked files, including symlink targets, can be read within the
-    /// timeout.
-    fn responsive_directories(&self) -> Vec<usize> {
+    /// Watches all directories and reads their files, except those that do not respond within the timeout.
+    fn read_all(&mut self) {
         let (sender, receiver) = mpsc::channel();
         for directory in 0..self.directories.len() {
-            let files = self.files.iter().filter(|tracked| tracked.directory == directory);
-            let (paths, sender) =
-                (files.map(|tracked| tracked.path.clone()).collect::<Vec<_>>(), sender.clone());
-            blocking::spawn_or_run(move || {
-                for path in &paths {
-                    drop(read_file(path));
-                }
-                // The receiver is gone if the timeout has passed.
-                let _ = sender.send(directory);
-            });
+            let files = (0..self.files.len()).filter(|file| self.files[*file].directory == directory);
+            let (job, sender) = (self.job(directory, files), sender.clone());
+            // The receiver is gone if the timeout has passed.
+            blocking::spawn_or_run(move || drop(sender.send(job.run())));
         }
         drop(sender);
-        let until = std::time::Instant::now() + RESPONSE_TIMEOUT;
-        let next = || receiver.recv_timeout(until.saturating_duration_since(std::time::Instant::now())).ok();
-        let responsive: Vec<usize> = std::iter::from_fn(next).collect();
-        for directory in (0..self.directories.len()).filter(|directory| !responsive.contains(directory)) {
+
+        let deadline = now() + RESPONSE_TIMEOUT;
+        let mut unresponsive: Vec<usize> = (0..self.directories.len()).collect();
+        while let Ok(reading) = receiver.recv_timeout(deadline.since(now())) {
+            unresponsive.retain(|directory| *directory != reading.directory);
+            self.directories[reading.directory].watch = reading.watch;
+            for (file, contents) in reading.files {
+                self.apply_reading(file, contents);
+            }
+        }
+
+        for directory in unresponsive {
             let path = self.directories[directory].path.display();
             warn!(
                 "directory {path} does not respond; its tracked files take effect as soon as they can be read"
             );
         }
-        responsive
     }
 
-    /// Adds an inotify watch on a directory. The caller must have just accessed it successfully, since this
-    /// blocks on a dead file server.
-    fn watch_directory(&mut self, directory: usize) {
-        let Some(inotify) = &self.inotify else { return };
-        let flags = AddWatchFlags::IN_CLOSE_WRITE
-            | AddWatchFlags::IN_CREATE
-            | AddWatchFlags::IN_DELETE
-            | AddWatchFlags::IN_MOVE
-            | AddWatchFlags::IN_DELETE_SELF
-            | AddWatchFlags::IN_MOVE_SELF
-            | AddWatchFlags::IN_ONLYDIR;
-        let directory = &mut self.directories[directory];
-        if directory.watch.is_none() {
-            directory.watch = inotify.get().add_watch(&directory.path, flags).ok();
+    fn job(&self, directory: usize, files: impl IntoIterator<Item = usize>) -> DirectoryJob {
+        DirectoryJob {
+            inotify: self.inotify.as_ref().map(|inotify| Arc::clone(inotify.get())),
+            directory,
+            path: self.directories[directory].path.clone(),
+            files: files.into_iter().map(|file| (file, self.files[file].path.clone())).collect(),
+        }
+    }
+
+    /// Starts reading the changed files. Each directory has its own job, so a hung disk delays no file on another one.
+    fn start_reads(&mut self) {
+        for directory in 0..self.directories.len() {
+            if self.directories[directory].is_being_read {
+                continue;
+            }
+
+            let mut batch = Vec::new();
+            for file in std::mem::take(&mut self.directories[directory].changed) {
+                if self.files[file].is_being_read {
+                    self.directories[directory].changed.push(file);
+                } else if self.files[file].needs_polling {
+                    self.start_poll(file);
+                } else {
+                    self.files[file].is_being_read = true;
+                    batch.push(file);
+                }
+            }
+
+            if !batch.is_empty() {
+                self.directories[directory].is_being_read = true;
+                let job = self.job(directory, batch);
+                // An operator must be able to move the VIPs while no thread can be created.
+                self.reads.push(blocking::spawn_or_run(move || job.run()));
+            }
+        }
+    }
+
+    fn finish_read(&mut self, DirectoryReading { directory, watch, files }: DirectoryReading) {
+        self.directories[directory].is_being_read = false;
+        for (file, reading) in files {
+            self.apply_reading(file, reading);
+        }
+
+        // The last events of a removed directory must be handled while its descriptor is still known.
+        self.read_events();
+        let watch = watch.filter(|_| self.inotify.is_some());
+        if self.directories[directory].watch != watch {
+            // The events of the new descriptor have been ignored until now.
+            self.directories[directory].watch = watch;
+            self.mark_changed(|tracked| tracked.directory == directory);
         }
     }
 
     /// Whether a file must be polled, because inotify does not cover it or its directory is not watched.
     fn should_poll(&self, tracked: &WatchedFile) -> bool {
-        !tracked.is_being_polled
+        !tracked.is_being_read
             && (tracked.needs_polling || self.directories[tracked.directory].watch.is_none())
     }
 
     fn start_polls(&mut self) {
         for file in 0..self.files.len() {
             if self.should_poll(&self.files[file]) {
-                self.files[file].is_being_polled = true;
-                let path = self.files[file].path.clone();
-                self.polls.spawn(blocking::run(move || (file, read_file(&path))));
+                self.start_poll(file);
             }
         }
         self.next_try = now() + POLL_INTERVAL;
     }
 
+    fn start_poll(&mut self, file: usize) {
+        self.files[file].is_being_read = true;
+        let path = self.files[file].path.clone();
+        self.polls.spawn(blocking::run(move || (file, read_file(&path))));
+    }
+
     fn finish_poll(&mut self, file: usize, reading: Reading) {
-        self.files[file].is_being_polled = false;
-        if reading.needs_polling {
-            self.apply_reading(file, reading);
-        } else {
-            // inotify covers the file from now on, but it may have changed since the poll.
-            self.watch_directory(self.files[file].directory);
-            self.read(file);
+        self.apply_reading(file, reading);
+        let tracked = &self.files[file];
+        if !tracked.needs_polling && self.directories[tracked.directory].watch.is_none() {
+            // The read also tries to watch the directory.
+            self.queue_read(file);
         }
     }
 
@@ -270,7 +347,7 @@ impl FileWatch {
 
     fn handle_event(&mut self, event: InotifyEvent) {
         if event.mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
-            return self.read_where(|_| true);
+            return self.mark_changed(|_| true);
         }
         // Several paths to one directory, such as /run and /var/run, share a watch descriptor.
         for directory in 0..self.directories.len() {
@@ -292,37 +369,41 @@ impl FileWatch {
                 // A directory that was only renamed would keep producing events.
                 let _gone_already = inotify.get().rm_watch(*wd);
             }
-            return self.read_where(|tracked| tracked.directory == directory);
+            return self.mark_changed(|tracked| tracked.directory == directory);
         }
         // A symlink may point into the same directory, as with a configuration volume in a container.
-        let is_affected = |tracked: &WatchedFile| {
-            Some(&tracked.name) == name.as_ref() || path_of(&tracked.path).is_symlink()
-        };
-        self.read_where(|tracked| tracked.directory == directory && is_affected(tracked));
+        let is_affected = |tracked: &WatchedFile| Some(&tracked.name) == name.as_ref() || tracked.is_symlink;
+        self.mark_changed(|tracked| tracked.directory == directory && is_affected(tracked));
     }
 
-    /// Reads the tracked files that satisfy `is_affected`. Files that need polling are scheduled for a helper
-    /// thread instead.
-    fn read_where(&mut self, is_affected: impl Fn(&WatchedFile) -> bool) {
+    /// Queues a read of each tracked file that satisfies `is_affected`.
+    fn mark_changed(&mut self, is_affected: impl Fn(&WatchedFile) -> bool) {
         for file in 0..self.files.len() {
-            match &self.files[file] {
-                tracked if !is_affected(tracked) => {}
-                tracked if tracked.needs_polling => self.next_try = now(),
-                _ => self.read(file),
+            if is_affected(&self.files[file]) {
+                self.queue_read(file);
             }
         }
     }
 
-    fn read(&mut self, file: usize) {
-        let reading = read_file(&self.files[file].path);
-        self.apply_reading(file, reading);
+    fn queue_read(&mut self, file: usize) {
+        let changed = &mut self.directories[self.files[file].directory].changed;
+        if !changed.contains(&file) {
+            changed.push(file);
+        }
     }
 
     /// Records the result of reading a tracked file. A missing or unreadable file counts as 0. A number
     /// beyond 32 bits or a resource shortage leaves the value unchanged.
-    fn apply_reading(&mut self, file: usize, Reading { needs_polling, text }: Reading) {
+    fn apply_reading(&mut self, file: usize, Reading { needs_polling, is_symlink, text }: Reading) {
+        if is_symlink && !self.files[file].is_symlink {
+            // The events of its target have been ignored until now.
+            self.queue_read(file);
+        }
+
         let tracked = &mut self.files[file];
+        tracked.is_being_read = false;
         tracked.needs_polling = needs_polling;
+        tracked.is_symlink = is_symlink;
         let Some(text) = text else { return };
         let number = number_in_file(&text);
         let logged = std::mem::replace(&mut tracked.invalid, number.is_none().then(|| text.clone()));
@@ -377,16 +458,18 @@ fn write_initial_content(file: &TrackFile) {
 }
 
 fn read_file(path: &str) -> Reading {
+    let is_symlink = path_of(path).is_symlink();
     match OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path_of(path)) {
         Err(error) if shortage::is_shortage(&error) => {
             shortage::report(format_args!("Cannot read tracked file {path}, keeping its last value"), &error);
             // Poll the file, because no inotify event announces the end of the shortage.
-            Reading { needs_polling: true, text: None }
+            Reading { needs_polling: true, is_symlink, text: None }
         }
-        opened => Reading {
-            needs_polling: needs_polling(&path_of(path)),
-            text: Some(opened.and_then(content).unwrap_or_default()),
-        },
+        opened => {
+            // The file is read at once, because its next writer may truncate it.
+            let text = Some(opened.and_then(content).unwrap_or_default());
+            Reading { needs_polling: needs_polling(&path_of(path)), is_symlink, text }
+        }
     }
 }
 
@@ -425,10 +508,10 @@ fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn open() -> Option<Watched<Inotify>> {
+fn open() -> Option<Watched<Arc<Inotify>>> {
     let opened = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).map_err(io::Error::from);
     let warn = |error: &_| warn!("inotify is unavailable, so tracked files are polled every second: {error}");
-    opened.and_then(Watched::new).inspect_err(warn).ok()
+    opened.map(Arc::new).and_then(Watched::new).inspect_err(warn).ok()
 }
 
 /// Reads the start of a file that was opened with `O_NONBLOCK`, so that a FIFO cannot block.

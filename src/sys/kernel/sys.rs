@@ -5,6 +5,7 @@
 use std::io;
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -48,8 +49,8 @@ unsafe impl Owner for Epoll {
     }
 }
 
-// SAFETY: holds one private `OwnedFd`, which `as_fd` returns.
-unsafe impl Owner for Inotify {
+// SAFETY: `Inotify` holds one private `OwnedFd`, which `as_fd` returns, and this reference keeps it alive.
+unsafe impl Owner for Arc<Inotify> {
     fn descriptor(&self) -> RawFd {
         self.as_fd().as_raw_fd()
     }
