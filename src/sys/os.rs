@@ -1,4 +1,4 @@
-//! Process-level system calls: fork, signals, pidfds, descriptor passing and shared memory.
+//! Process-level system calls: fork, signals, pidfds, descriptor passing, shared memory and local time.
 //!
 //! They are collected here because they need `unsafe` code that no crate provides.
 #![allow(unsafe_code)]
@@ -14,6 +14,7 @@ use std::process::ExitStatus;
 use std::ptr::NonNull;
 use std::sync::atomic::AtomicU64;
 
+use chrono::{DateTime, FixedOffset, Utc};
 use nix::errno::Errno;
 use nix::fcntl::posix_fallocate;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
@@ -219,6 +220,20 @@ pub fn trim_heap() {
     unsafe {
         libc::malloc_trim(0);
     }
+}
+
+/// Returns the offset of local time from UTC. The C library reads the time zone only in the first call, whereas
+/// `chrono::Local` accesses `/etc/localtime` again every second.
+#[allow(clippy::useless_conversion, reason = "`time_t` and `long` have 32 bits on some targets")]
+pub(crate) fn local_offset(at: DateTime<Utc>) -> Option<FixedOffset> {
+    let seconds = at.timestamp().try_into().ok()?;
+    // SAFETY: the fields of `tm` are integers and a pointer, for which zero is valid.
+    let mut local: libc::tm = unsafe { std::mem::zeroed() };
+    // SAFETY: both arguments outlive the call. It also reads the environment, which vrrpd never changes.
+    if unsafe { libc::localtime_r(&raw const seconds, &raw mut local) }.is_null() {
+        return None;
+    }
+    FixedOffset::east_opt(local.tm_gmtoff.try_into().ok()?)
 }
 
 /// A file mapped as an array of atomic 64-bit words, shared between processes.

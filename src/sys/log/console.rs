@@ -4,6 +4,7 @@ use std::io::Write;
 use std::os::fd::AsFd;
 
 use nix::poll::PollTimeout;
+use nix::sys::stat::fstat;
 
 use super::sink::{Sink, has_room};
 
@@ -19,6 +20,11 @@ impl<W: Write + AsFd> Console<W> {
     pub(super) fn new(to: W) -> Self {
         Self { to }
     }
+}
+
+/// Whether `descriptor` is a regular file. Such a file always polls as writable, although a write may wait for the disk.
+pub(super) fn is_regular_file(descriptor: impl AsFd) -> bool {
+    fstat(descriptor).is_ok_and(|status| status.st_mode & libc::S_IFMT == libc::S_IFREG)
 }
 
 impl<W: Write + AsFd> Sink for Console<W> {

@@ -2,12 +2,12 @@
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fs::File;
-use std::io::{self, stderr};
+use std::io::{self, Stderr, stderr};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{panic, process};
 
 use chrono::{DateTime, Utc};
@@ -23,7 +23,7 @@ use tracing_subscriber::registry::{LookupSpan, Registry};
 use vrrpd_host::resources::shortage;
 
 use super::Facility;
-use super::console::Console;
+use super::console::{Console, is_regular_file};
 use super::line::Line;
 use super::log_file::LogFile;
 use super::sink::{Lossy, Sink};
@@ -80,6 +80,7 @@ impl Log {
             syslog: settings.syslog.then(|| Lossy::new(Syslog::new(syslog))),
             console: if settings.stderr { Some(Box::new(Lossy::new(console))) } else { None },
             file: settings.file.as_deref().map(|path| Lossy::new(LogFile::new(path))),
+            stamp: Stamp::new(),
             ..Sinks::default()
         };
         Self { level, handle: LogHandle(Arc::new(Mutex::new(sinks))) }
@@ -124,6 +125,8 @@ struct Sinks {
     facility: Facility,
     syslog: Option<Lossy<Syslog>>,
     console: Option<Box<AnySink>>,
+    /// The sink that replaces `console` while a dedicated thread writes to standard error.
+    threaded_console: Option<Lossy<ThreadedSink<Console<Stderr>>>>,
     /// While the daemon starts in the background: the standard error of the command that started it, and the
     /// prefix for lines written there.
     caller: Option<(String, Lossy<Console<File>>)>,
@@ -161,8 +164,7 @@ impl Sinks {
         self.has_deferred.store(true, Ordering::Release);
     }
 
-    /// Formats a record and writes it to each sink. Conversion to local time happens only here, because it
-    /// may read the disk.
+    /// Formats a record and writes it to each sink.
     fn write(&mut self, record: &Record) {
         if record.level == Level::ERROR {
             self.write_to_caller(&record.text);
@@ -192,7 +194,10 @@ impl Sinks {
         let file = self.file.as_mut().map(|sink| sink as &mut AnySink);
         let threaded_file = self.threaded_file.as_mut().map(|sink| sink as &mut AnySink);
         let relayed_file = self.relayed_file.as_mut().map(|sink| sink as &mut AnySink);
-        [self.console.as_deref_mut(), file, threaded_file, relayed_file].into_iter().flatten()
+        let threaded_console = self.threaded_console.as_mut().map(|sink| sink as &mut AnySink);
+        [self.console.as_deref_mut(), threaded_console, file, threaded_file, relayed_file]
+            .into_iter()
+            .flatten()
     }
 
     fn write_to_caller(&mut self, text: &str) {
@@ -275,6 +280,23 @@ impl LogHandle {
         LogThread(self.clone())
     }
 
+    /// Writes to standard error from a dedicated thread if it is a regular file, until a [`LogThread`] ends.
+    fn spawn_console_thread(&self) {
+        if self.sinks().console.is_none() || !is_regular_file(stderr()) {
+            return;
+        }
+        match ThreadedSink::new(Console::new(stderr())) {
+            Ok(threaded) => {
+                let mut sinks = self.sinks();
+                sinks.console = None;
+                sinks.threaded_console = Some(Lossy::new(threaded));
+            }
+            Err((_, error)) => {
+                shortage::report("Cannot create a thread, writing to standard error directly", &error)
+            }
+        }
+    }
+
     /// Closes the log file, and writes its lines to the parent's [`LogRelay`](super::LogRelay) instead. This never blocks,
     /// so [`Self::spawn_file_thread`] then has no effect.
     pub fn relay_file(&self, relay: OwnedFd) {
@@ -344,8 +366,9 @@ impl DeferredLog {
         self.has_lines.load(Ordering::Acquire) && !self.log.sinks().flush(SOME)
     }
 
-    /// Writes the log file from a dedicated thread; see [`LogHandle::spawn_file_thread`].
-    pub fn spawn_file_thread(&self) -> LogThread {
+    /// Like [`LogHandle::spawn_file_thread`], with a second thread if standard error is a regular file.
+    pub fn spawn_threads(&self) -> LogThread {
+        self.log.spawn_console_thread();
         self.log.spawn_file_thread()
     }
 }
@@ -359,15 +382,29 @@ impl Drop for DeferredLog {
     }
 }
 
-/// A guard that keeps the log file on a dedicated thread while it lives.
+/// A guard that keeps the log's writes to files on dedicated threads while it lives.
 pub struct LogThread(LogHandle);
 
 /// How long to wait for the log file thread to write the remaining lines.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl LogThread {
-    /// Ends the thread, and waits at most `timeout` for it to write the remaining lines.
+    /// Blocks for at most `timeout` until the queued lines have been written to standard error.
+    pub fn wait_for_console(&self, timeout: Duration) {
+        if let Some(console) = &self.0.sinks().threaded_console {
+            console.inner().flush(timeout);
+        }
+    }
+
+    /// Ends the threads, and waits at most `timeout` for them to write the remaining lines.
     pub fn end(&mut self, timeout: Duration) {
+        let started = Instant::now();
+        let threaded = self.0.sinks().threaded_console.take();
+        if let Some(console) = threaded.and_then(|threaded| threaded.into_inner().end(timeout)) {
+            self.0.sinks().console = Some(Box::new(Lossy::new(console)));
+        }
+
+        let timeout = timeout.saturating_sub(started.elapsed());
         let threaded = self.0.sinks().threaded_file.take();
         if let Some(file) = threaded.and_then(|threaded| threaded.into_inner().end(timeout)) {
             self.0.sinks().file = Some(Lossy::new(file));

@@ -29,6 +29,10 @@ impl<O: Sink> Lossy<O> {
         Self { sink, lost: 0 }
     }
 
+    pub(super) fn inner(&self) -> &O {
+        &self.sink
+    }
+
     pub(super) fn into_inner(self) -> O {
         self.sink
     }

@@ -1,6 +1,8 @@
 //! Formats the local time for log lines.
 
-use chrono::{DateTime, Local, Utc};
+use chrono::{DateTime, Offset, Utc};
+
+use crate::os::local_offset;
 
 /// The current time in syslog and console format, cached for one second.
 #[derive(Default)]
@@ -11,13 +13,19 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
+    /// Loads the time zone, so that [`Self::set`] never waits for the disk.
+    pub(super) fn new() -> Self {
+        local_offset(Utc::now());
+        Self::default()
+    }
+
     /// Updates the cached syslog and console timestamps to `now`.
     pub(super) fn set(&mut self, now: DateTime<Utc>) {
         if self.second == Some(now.timestamp()) {
             return;
         }
         self.second = Some(now.timestamp());
-        let now = now.with_timezone(&Local);
+        let now = now.with_timezone(&local_offset(now).unwrap_or(Utc.fix()));
         self.syslog = now.format("%b %e %H:%M:%S").to_string();
         self.console = now.format("%a %b %e %H:%M:%S %Y").to_string();
     }
@@ -35,7 +43,7 @@ impl Stamp {
 
 #[cfg(test)]
 mod tests {
-    use chrono::TimeZone;
+    use chrono::{Local, TimeZone};
 
     use super::*;
 

@@ -2,10 +2,10 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use vrrpd_host::resources::blocking;
 
@@ -15,14 +15,25 @@ use super::sink::Sink;
 const QUEUE_CAPACITY: usize = 1000;
 /// Stack size of the log thread, which needs very little.
 const STACK: usize = 128 * 1024;
+/// How often a flush checks the queue. A condition variable would need a lock, which a preempted log thread could hold.
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// A log sink that forwards lines to another sink on a dedicated thread.
 pub(super) struct ThreadedSink<O> {
-    lines: SyncSender<Vec<u8>>,
-    /// Number of queued log lines that the log thread could not write.
-    refused: Arc<AtomicU64>,
+    /// [`Counts::unwritten`] limits this channel, because a bounded one would allocate all its slots in advance.
+    lines: Sender<Vec<u8>>,
+    counts: Arc<Counts>,
     /// The channel on which the log thread returns its sink once all lines have been written.
     finished: Receiver<O>,
+}
+
+/// The counters that a [`ThreadedSink`] shares with its thread.
+#[derive(Default)]
+struct Counts {
+    /// Number of log lines that are queued or being written.
+    unwritten: AtomicUsize,
+    /// Number of queued log lines that the log thread could not write.
+    refused: AtomicU64,
 }
 
 impl<O: Sink + Send + 'static> ThreadedSink<O> {
@@ -31,22 +42,31 @@ impl<O: Sink + Send + 'static> ThreadedSink<O> {
     /// # Errors
     /// The thread cannot be created. `sink` is returned with the error.
     pub(super) fn new(sink: O) -> Result<Self, (O, io::Error)> {
-        let (lines, waiting) = sync_channel::<Vec<u8>>(QUEUE_CAPACITY);
+        let (lines, waiting) = channel::<Vec<u8>>();
         let (end, finished) = sync_channel(1);
-        let refused = Arc::<AtomicU64>::default();
-        let count = refused.clone();
+        let counts = Arc::<Counts>::default();
+        let shared = counts.clone();
         let work = move |mut sink: O| {
             for line in waiting {
                 if !sink.offer(&line) {
-                    count.fetch_add(1, Ordering::Relaxed);
+                    shared.refused.fetch_add(1, Ordering::Relaxed);
                 }
+                shared.unwritten.fetch_sub(1, Ordering::Release);
             }
             // The receiver is gone if the wait has timed out.
             drop(end.send(sink));
         };
         let builder = thread::Builder::new().name("log".to_owned()).stack_size(STACK);
         blocking::spawn_dedicated(builder, sink, work)?;
-        Ok(Self { lines, refused, finished })
+        Ok(Self { lines, counts, finished })
+    }
+
+    /// Blocks for at most `timeout` until all queued lines are written.
+    pub(super) fn flush(&self, timeout: Duration) {
+        let started = Instant::now();
+        while self.counts.unwritten.load(Ordering::Acquire) > 0 && started.elapsed() < timeout {
+            thread::sleep(FLUSH_POLL_INTERVAL);
+        }
     }
 
     /// Ends the log thread and returns its sink, if all queued lines are written within `timeout`.
@@ -58,11 +78,15 @@ impl<O: Sink + Send + 'static> ThreadedSink<O> {
 
 impl<O> Sink for ThreadedSink<O> {
     fn offer(&mut self, line: &[u8]) -> bool {
-        self.lines.try_send(line.to_vec()).is_ok()
+        if self.counts.unwritten.load(Ordering::Relaxed) >= QUEUE_CAPACITY {
+            return false;
+        }
+        self.counts.unwritten.fetch_add(1, Ordering::Relaxed);
+        self.lines.send(line.to_vec()).is_ok()
     }
 
     fn take_refused(&mut self) -> u64 {
-        self.refused.swap(0, Ordering::Relaxed)
+        self.counts.refused.swap(0, Ordering::Relaxed)
     }
 }
 
@@ -93,21 +117,20 @@ mod tests {
         let mut log = Lossy::new(ThreadedSink::new(Disk(written.clone())).unwrap());
         let notice = |lost| format!("{lost} lost");
         let hangs = written.lock().unwrap();
-        // The thread may already hold one more line.
         for number in 0..QUEUE_CAPACITY + 10 {
             log.write(number.to_string().as_bytes(), notice);
         }
         drop(hangs);
-        let until = std::time::Instant::now() + Duration::from_secs(10);
+        let until = Instant::now() + Duration::from_secs(10);
         while written.lock().unwrap().len() < QUEUE_CAPACITY {
-            assert!(std::time::Instant::now() < until);
+            assert!(Instant::now() < until);
             thread::yield_now();
         }
         log.write(b"later", notice);
         assert!(log.into_inner().end(Duration::from_secs(10)).is_some());
         let written = written.lock().unwrap();
         let lost = QUEUE_CAPACITY + 10 - (written.len() - 2);
-        assert!((9..=10).contains(&lost), "{lost}");
+        assert_eq!(lost, 10);
         assert_eq!(written[written.len() - 2..], [format!("{lost} lost"), "later".to_owned()]);
         assert!(
             written[..QUEUE_CAPACITY].iter().enumerate().all(|(number, line)| *line == number.to_string())
@@ -119,9 +142,9 @@ mod tests {
         let written = Arc::new(Mutex::new(Vec::new()));
         let mut threaded = ThreadedSink::new(Disk(written.clone())).unwrap();
         assert!(threaded.offer(b"no"));
-        let until = std::time::Instant::now() + Duration::from_secs(10);
-        while threaded.refused.load(Ordering::Relaxed) == 0 {
-            assert!(std::time::Instant::now() < until);
+        let until = Instant::now() + Duration::from_secs(10);
+        while threaded.counts.refused.load(Ordering::Relaxed) == 0 {
+            assert!(Instant::now() < until);
             thread::yield_now();
         }
         let mut log = Lossy::new(threaded);

@@ -30,7 +30,7 @@ use super::etcd_clients::EtcdClients;
 use super::job::Slice;
 use super::{failed_scripts, rejected, unmet_sysctls};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, select_fifos};
+use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate};
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::supervised::sleep_until;
@@ -92,7 +92,7 @@ impl Executor {
         changed: Vec<ChangedSetting>,
         model: &Model,
         permissions: ScriptPermissions,
-        fifos: &[String],
+        fifos: FifoWriters,
         confinement: Confinement,
     ) -> io::Result<Self> {
         let mut executor = Self {
@@ -133,7 +133,7 @@ impl Executor {
         before: &Model,
         model: &Model,
         permissions: ScriptPermissions,
-        fifos: &[String],
+        fifos: FifoWriters,
     ) {
         self.notify_scripts.reconfigure(permissions.clone(), model.global.notify_wait);
         self.scripts.set_permissions(permissions);
@@ -143,9 +143,9 @@ impl Executor {
         self.configure(model, fifos);
     }
 
-    fn configure(&mut self, model: &Model, fifos: &[String]) {
+    fn configure(&mut self, model: &Model, fifos: FifoWriters) {
         self.etcd.tokens().configure(&model.takeovers);
-        self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
+        self.fifos.replace(fifos);
         self.watch_routing(model);
         self.resets.configure(kernel::now(), model);
         self.drains.configure(model, &mut self.firewall);

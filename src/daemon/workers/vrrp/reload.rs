@@ -9,12 +9,13 @@ use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::VirtualService;
 use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::{self, FileUpdate, FileWatch, FirewallTicket};
+use vrrpd_sys::notify::FifoWriters;
 
-use crate::daemon::ipc::vrrp::{PackedConfig, WorkerConfig};
+use crate::daemon::ipc::vrrp::{PackedConfig, WorkerConfig, select_fifos};
 
 /// Maximum time that the creation of VMACs waits for their firewall rules. After that they are created anyway.
 pub(super) const FIREWALL_TIMEOUT: Duration = Duration::from_secs(1);
-/// Timeout for reading the tracked files of a new configuration, whose file server may be down.
+/// Timeout for opening the tracked files and notify FIFOs of a new configuration, whose file system may hang.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A configuration that is ready to be applied.
@@ -23,6 +24,7 @@ pub(super) struct Unpacked {
     pub(super) identities: Vec<Identity>,
     /// The inotify watch on the `track_file` files, and their current values.
     pub(super) files: (FileWatch, Vec<FileUpdate>),
+    pub(super) fifos: FifoWriters,
     fingerprints: Vec<u64>,
 }
 
@@ -49,7 +51,7 @@ impl Reloader {
         Self { fingerprints, unpacking: None, staged: None, is_unconfirmed: false }
     }
 
-    /// Starts deserializing `packed` and reading its tracked files on a pool thread. Both can take longer than an advert interval.
+    /// Starts deserializing `packed` and opening its files on a pool thread. Both can take longer than an advert interval.
     pub(super) fn start(&mut self, packed: PackedConfig, running: &Model) {
         let (fingerprints, instances) = (self.fingerprints.clone(), running.instances.clone());
         let unpack = move || {
@@ -57,7 +59,8 @@ impl Reloader {
                 packed.unpack_after(&fingerprints.into_iter().zip(instances).collect());
             let files = FileWatch::start(&config.model.without_servers().track_files);
             let identities = Identity::of_all(&config.model.without_servers().instances);
-            Unpacked { config, identities, files, fingerprints }
+            let fifos = open_fifos(&config);
+            Unpacked { config, identities, files, fifos, fingerprints }
         };
         self.unpacking = Some((blocking::spawn_or_run(unpack), kernel::now() + READ_TIMEOUT));
     }
@@ -102,4 +105,9 @@ impl Reloader {
     pub(super) fn confirm(&mut self) {
         self.is_unconfirmed = false;
     }
+}
+
+/// Opens the notify FIFOs to which the VRRP process writes.
+pub(super) fn open_fifos(config: &WorkerConfig<VirtualService>) -> FifoWriters {
+    FifoWriters::open(&select_fifos(config.model.global(), &config.fifos, |fifo| !fifo.virtual_servers_only))
 }

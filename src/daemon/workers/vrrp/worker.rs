@@ -48,6 +48,8 @@ use crate::exit::Exit;
 const BACKLOG_BUDGET: Duration = Duration::from_millis(2);
 /// How long a VRRP process that is being replaced waits for its log file. It sends no advert meanwhile.
 const RETIREMENT_FLUSH_TIMEOUT: Duration = Duration::from_millis(20);
+/// How long the end of a reload waits for its log lines to be written. It is less than the shortest advert interval.
+const RELOAD_FLUSH_TIMEOUT: Duration = Duration::from_millis(4);
 /// Time spent on link and address events before packets and timers are handled again.
 const NETLINK_BUDGET: Duration = Duration::from_millis(1);
 /// Time spent on captured adverts before packets and timers are handled again.
@@ -130,7 +132,7 @@ struct Worker {
     delayed_stop: Option<(Instant, &'static str)>,
     /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
     has_log_backlog: bool,
-    /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
+    /// The threads that write the log to files. They end after `driver`, so that the last messages are written.
     log_thread: Option<LogThread>,
     /// Number of actions that the executor has received since free heap memory was last returned to the kernel.
     untrimmed_actions: usize,
@@ -150,7 +152,7 @@ enum Wake {
     ClientRuns(Vec<CheckedRun>),
     /// A message from the supervisor; `None` if it has exited.
     Message(Option<ToVrrp>),
-    /// A new configuration; `None` if its tracked files could not be read in time.
+    /// A new configuration; `None` if its files could not be opened in time.
     Unpacked(Option<Box<Unpacked>>),
     Signal(Signalled),
     Executor(Outcome),
@@ -174,8 +176,9 @@ impl Worker {
         process_settings::shorten_time_slice();
         start.privileges.apply();
         let reloader = Reloader::new(fingerprints);
-        let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
-        let WorkerConfig { model, virtual_servers, permissions, fifos, confinement } = config;
+        let log_thread = log.as_ref().map(DeferredLog::spawn_threads);
+        let fifos = reload::open_fifos(&config);
+        let WorkerConfig { model, virtual_servers, permissions, fifos: _, confinement } = config;
         let model = model.into_without_servers();
         let own_removals = OwnRemovals::default();
         let (monitor, links) =
@@ -186,7 +189,7 @@ impl Worker {
         let mut addresses = Addresses::new(own_removals).context("open a netlink socket for addresses")?;
         addresses.check_permission().context("change addresses, which requires CAP_NET_ADMIN")?;
         let sockets = VrrpSockets::new().context("open a socket for adverts, which requires CAP_NET_RAW")?;
-        let executor = Executor::new(addresses, start.settings, &model, permissions, &fifos, confinement)?;
+        let executor = Executor::new(addresses, start.settings, &model, permissions, fifos, confinement)?;
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
         engine.set_virtual_services(virtual_servers);
@@ -376,7 +379,7 @@ impl Worker {
                 self.reloader.stage(*unpacked, rules);
             }
             Wake::Unpacked(None) => {
-                let reason = "a tracked file cannot be read, because its file system does not respond";
+                let reason = "a tracked file or notify FIFO cannot be opened, because its file system does not respond";
                 self.reporter.queue(FromVrrp::ReloadFailed(reason.to_owned()));
             }
             Wake::Signal(Signalled::Terminate) => self.stop_on_signal("SIGTERM"),
@@ -534,6 +537,7 @@ impl Worker {
             self.executor.update_repeatable_scripts(self.driver.engine());
             self.driver.forget_send_errors();
             self.enable_flood_filter();
+            self.wait_for_log_thread();
             self.reporter.queue_reloaded(self.driver.engine());
             os::trim_heap();
         }
@@ -555,6 +559,13 @@ impl Worker {
             }
             // Any other exit would tell a supervisor that is stopping that the VIPs have been released.
             signals::raise_sigkill();
+        }
+    }
+
+    /// Keeps the lines of this process ahead of the supervisor's if standard error is a file on a healthy disk.
+    fn wait_for_log_thread(&self) {
+        if let Some(thread) = &self.log_thread {
+            thread.wait_for_console(RELOAD_FLUSH_TIMEOUT);
         }
     }
 
@@ -637,11 +648,11 @@ impl Worker {
     }
 
     fn reload(&mut self, unpacked: Unpacked) {
-        let WorkerConfig { model, virtual_servers, permissions, fifos, confinement } = unpacked.config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos: _, confinement } = unpacked.config;
         let model = model.into_without_servers();
         let running = self.driver.engine().model();
         release_units(&running.takeovers, &model.takeovers);
-        self.executor.reload(running, &model, permissions, &fifos);
+        self.executor.reload(running, &model, permissions, unpacked.fifos);
         self.executor.etcd().set_confinement(confinement);
         self.monitor.set_receive_buffer(&model.global.netlink);
         let tracked = self.watches.restart(&model, unpacked.files);

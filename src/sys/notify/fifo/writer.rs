@@ -18,22 +18,34 @@ pub struct FifoWriters {
 }
 
 impl FifoWriters {
-    /// Opens the notify FIFOs at `paths`, and logs and skips any that fail. A FIFO that was open before keeps its
-    /// queued lines. Needs a tokio runtime.
-    pub fn reopen(&mut self, paths: &[String]) {
-        let mut before = std::mem::take(&mut self.writers);
+    /// Opens the notify FIFOs at `paths`, and logs and skips any that fail. Needs a tokio runtime, and may wait for the
+    /// disk.
+    pub fn open(paths: &[String]) -> Self {
+        let mut writers = Vec::new();
         for path in paths {
-            let kept = before.iter().position(|writer| writer.path == *path).map(|at| before.swap_remove(at));
-            // Always reopen, since the path may now be a different FIFO.
             match Writer::open(path) {
-                Ok(writer) => {
-                    let pending = kept.map(|kept| kept.pending).unwrap_or_default();
-                    self.writers.push(Writer { pending, ..writer });
-                }
+                Ok(writer) => writers.push(writer),
                 Err(error) => warn!("Unable to open notify fifo {path}: {error}"),
             }
         }
+        Self { writers }
+    }
+
+    /// Continues with the FIFOs of a reloaded configuration, since a path may now be a different FIFO. A path that was
+    /// open before keeps its queued lines.
+    pub fn replace(&mut self, next: Self) {
+        let mut before = std::mem::replace(self, next).writers;
+        for writer in &mut self.writers {
+            if let Some(index) = before.iter().position(|old| old.path == writer.path) {
+                writer.pending = before.swap_remove(index).pending;
+            }
+        }
         self.flush();
+    }
+
+    /// Combines [`Self::open`] and [`Self::replace`], for a caller that may wait for the disk.
+    pub fn reopen(&mut self, paths: &[String]) {
+        self.replace(Self::open(paths));
     }
 
     /// Writes `line` to every FIFO, or queues it for those that are full.

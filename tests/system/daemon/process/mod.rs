@@ -6,6 +6,7 @@ mod crashes;
 mod default_file;
 mod exhaustion;
 mod host_limits;
+mod hung_disk;
 mod options;
 mod pid_files;
 pub(crate) mod privileges;
