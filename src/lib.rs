@@ -184,6 +184,7 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
             request,
             &request.options(options, daemon::running_options(options)),
             &daemon::control_socket(options),
+            daemon::vrrp_pid(options),
             daemon::read_etcd_versions,
         ),
         Action::Alive => daemon::alive(options).print(),

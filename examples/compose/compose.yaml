@@ -12,8 +12,9 @@ services:
     stop_grace_period: 30s
     read_only: true
     cap_drop: [ALL]
+    # IPC_LOCK keeps the code in memory, so that a memory shortage delays no advert.
     # The last three let vrrpd parse network input as an unprivileged user.
-    cap_add: [NET_ADMIN, NET_RAW, SETUID, SETGID, KILL]
+    cap_add: [NET_ADMIN, NET_RAW, IPC_LOCK, SETUID, SETGID, KILL]
     security_opt: ["no-new-privileges:true"]
     healthcheck:
       test: [CMD, /usr/sbin/vrrpd, --alive]

@@ -30,8 +30,9 @@ spec:
           type: RuntimeDefault
         capabilities:
           drop: [ALL]
+          # IPC_LOCK keeps the code in memory, so that a memory shortage delays no advert.
           # The last three let vrrpd parse network input as an unprivileged user.
-          add: [NET_ADMIN, NET_RAW, SETUID, SETGID, KILL]
+          add: [NET_ADMIN, NET_RAW, IPC_LOCK, SETUID, SETGID, KILL]
       # This command also succeeds on a backup, and while the API server is down.
       livenessProbe:
         exec:

@@ -47,11 +47,15 @@ pub fn may_be_running(options: &Options) -> bool {
     })
 }
 
+/// Returns the pid of the running daemon's VRRP process.
+pub fn vrrp_pid(options: &Options) -> Option<i32> {
+    pid_file::locked_pid(&PidPaths::of_running(options, &CommandLine::global_defs(options)).worker)
+}
+
 /// Returns the options with which the running daemon was started, with an absolute path for `-f`.
 pub fn running_options(options: &Options) -> Option<Options> {
-    let paths = PidPaths::of_running(options, &CommandLine::global_defs(options));
     // The VRRP pid file also selects the control socket, and its process has the daemon's command line.
-    let process = Stat::running(pid_file::locked_pid(&paths.worker)?)?.id;
+    let process = Stat::running(vrrp_pid(options)?)?.id;
     let mut running = Options::of_other_process(process.arguments().into_iter().skip(1))?;
     if running.file.is_relative() {
         // A daemon in the background has changed to `/`.

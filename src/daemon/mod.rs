@@ -13,7 +13,7 @@ mod supervisor;
 mod systemd;
 mod workers;
 
-pub use alive::{alive, control_socket, may_be_running, running_options};
+pub use alive::{alive, control_socket, may_be_running, running_options, vrrp_pid};
 pub use main_process::reload_main_process;
 pub use process::confinement::confine_command;
 pub use process::role::has_role;

@@ -11,5 +11,6 @@ pub mod log;
 pub mod notify;
 pub mod os;
 pub mod process_settings;
+pub mod resident_code;
 pub mod script;
 pub mod seccomp;

@@ -1,12 +1,13 @@
-//! Process-level system calls: fork, signals, pidfds, descriptor passing, shared memory and local time.
+//! Process-level system calls: fork, signals, pidfds, descriptor passing, shared and locked memory, and local time.
 //!
 //! They are collected here because they need `unsafe` code that no crate provides.
 #![allow(unsafe_code)]
 
+use std::ffi::{c_int, c_void};
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::num::NonZeroUsize;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::ExitStatusExt;
@@ -125,7 +126,7 @@ pub fn has_no_writer(file: &File) -> bool {
     // The kernel grants a read lease only while the file has no writer. It is released at once, since writers
     // would block on it.
     // SAFETY: the calls take integers only.
-    let set_lease = |how: libc::c_int| unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLEASE, how) } == 0;
+    let set_lease = |how: c_int| unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLEASE, how) } == 0;
     // A process that opens the file during the lease causes a SIGIO, which would terminate us.
     // SAFETY: ignoring a signal installs no handler.
     let is_ignored = unsafe { signal(Signal::SIGIO, SigHandler::SigIgn) }.is_ok();
@@ -220,6 +221,58 @@ pub fn trim_heap() {
     unsafe {
         libc::malloc_trim(0);
     }
+}
+
+/// An ELF program header of the running binary or one of its libraries.
+pub(crate) struct ProgramHeader {
+    /// A constant such as `PT_LOAD`.
+    pub(crate) kind: u32,
+    pub(crate) addresses: Range<usize>,
+    pub(crate) is_writable: bool,
+}
+
+/// Returns the program headers of the running binary and of each of its libraries.
+pub(crate) fn loaded_objects() -> Vec<Vec<ProgramHeader>> {
+    unsafe extern "C" fn collect(object: *mut libc::dl_phdr_info, _size: usize, list: *mut c_void) -> c_int {
+        // SAFETY: the C library passes a valid description, and the pointer to `objects`, which is not in use otherwise.
+        let (object, list) = unsafe { (&*object, &mut *list.cast::<Vec<Vec<ProgramHeader>>>()) };
+        let mut headers = Vec::new();
+        for index in 0..usize::from(object.dlpi_phnum) {
+            // SAFETY: `dlpi_phdr` is an array of `dlpi_phnum` headers.
+            let header = unsafe { &*object.dlpi_phdr.add(index) };
+            let start = object.dlpi_addr.wrapping_add(header.p_vaddr) as usize;
+            headers.push(ProgramHeader {
+                kind: header.p_type,
+                addresses: start..start.saturating_add(header.p_memsz as usize),
+                is_writable: header.p_flags & libc::PF_W != 0,
+            });
+        }
+        list.push(headers);
+        0
+    }
+
+    let mut objects: Vec<Vec<ProgramHeader>> = Vec::new();
+    // SAFETY: `collect` expects a pointer of this type, and runs only during the call.
+    unsafe { libc::dl_iterate_phdr(Some(collect), (&raw mut objects).cast()) };
+    objects
+}
+
+/// When [`lock_memory`] makes a page resident.
+pub(crate) enum Locking {
+    Now,
+    /// Once this process has mapped the page.
+    OnFault,
+}
+
+/// Keeps the kernel from evicting the pages that contain `addresses`.
+pub(crate) fn lock_memory(addresses: &Range<usize>, locking: Locking) -> io::Result<()> {
+    let flags = match locking {
+        Locking::Now => 0,
+        Locking::OnFault => libc::MLOCK_ONFAULT,
+    };
+    // SAFETY: the call does not change the memory's contents. Older C libraries have no wrapper for it.
+    let result = unsafe { libc::syscall(libc::SYS_mlock2, addresses.start, addresses.len(), flags) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Returns the offset of local time from UTC. The C library reads the time zone only in the first call, whereas

@@ -3,6 +3,7 @@
 mod allow;
 mod etcd;
 mod json;
+mod memory;
 mod migration;
 mod progress;
 mod running;
@@ -62,6 +63,7 @@ pub fn run_doctor(
     request: &DoctorRequest,
     options: &Options,
     socket: &Path,
+    vrrp_pid: Option<i32>,
     read_etcd_versions: ReadEtcdVersions,
 ) -> Exit {
     // Offline, because a missing interface or script must not prevent the other checks, and no agent must be run.
@@ -75,6 +77,7 @@ pub fn run_doctor(
         }
         let mut report = examine(request, &model, migration, socket)?;
         allow::apply(&mut report, &request.allowed, &source);
+        memory::add_note(&mut report, vrrp_pid);
         // Last, because it drops the privileges.
         etcd::add_notes(&model, &mut report, read_etcd_versions);
         Ok(report)

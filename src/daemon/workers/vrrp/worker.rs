@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tracing::{debug, error, warn};
+use tracing::{debug, error, trace, warn};
 use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
@@ -19,7 +19,7 @@ use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, Own
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::script::release_units;
-use vrrpd_sys::{os, process_settings};
+use vrrpd_sys::{os, process_settings, resident_code};
 
 use super::client_probes::{CheckedRun, ClientProbes};
 use super::default_routes::DefaultRouteMonitor;
@@ -172,6 +172,10 @@ impl Worker {
         // The serialized configuration must be freed before the heap is trimmed.
         drop(start.config);
         config.model.without_servers_mut().trust(&start.proven);
+        // Before `vrrp_no_swap` is applied, whose locks a failure would remove. `vrrpd doctor` reports the failure.
+        if let Err(error) = resident_code::lock() {
+            trace!("the code of the VRRP process is not locked in memory: {error}");
+        }
         process_settings::apply_scheduling("vrrp", &config.model.global().process.of_worker());
         process_settings::shorten_time_slice();
         start.privileges.apply();

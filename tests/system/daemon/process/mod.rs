@@ -10,6 +10,7 @@ mod hung_disk;
 mod options;
 mod pid_files;
 pub(crate) mod privileges;
+mod resident_code;
 pub(crate) mod settings;
 mod signals;
 mod start;

@@ -5,6 +5,7 @@ mod adverts;
 mod clients;
 mod healthy;
 mod host_network;
+mod memory;
 mod migration;
 mod other_software;
 mod side_effects;
