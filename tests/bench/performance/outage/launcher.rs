@@ -2,11 +2,9 @@
 
 use std::io;
 
-use vrrpd_test_support::command::print_line;
-
-use super::measurement::{Measurement, Series};
+use super::measurement::Series;
 use super::scenario::Scenario;
-use super::trial::{self, Outcome};
+use super::trial;
 use crate::pair::process::{self, TrialProcess, run_concurrently};
 
 /// The first argument of a trial's process. The second one is its [`Scenario`] as JSON.
@@ -15,14 +13,14 @@ pub(crate) const TRIAL: &str = "__outage";
 const CONCURRENT_LABS: usize = 6;
 /// A guest needs most of a CPU.
 const CONCURRENT_GUESTS: usize = 1;
-const ATTEMPTS: usize = 4;
 
 pub(super) fn measure(scenarios: &[Scenario], rounds: usize) -> io::Result<Vec<Series>> {
     let process = TrialProcess::new(TRIAL)?;
     let mut results: Vec<Series> = scenarios.iter().copied().map(Series::new).collect();
     let run_rounds = |series: &mut Series| {
+        let scenario = series.scenario();
         for _ in 0..rounds {
-            series.push(run_undisturbed(&process, series.scenario()));
+            series.push(process.run_undisturbed(scenario, scenario.needs_guest()));
         }
     };
 
@@ -35,15 +33,4 @@ pub(super) fn measure(scenarios: &[Scenario], rounds: usize) -> io::Result<Vec<S
 
 pub(crate) fn trial_main(scenario: &str) -> io::Result<()> {
     process::trial_main(scenario, trial::run)
-}
-
-/// Repeats a disturbed trial, but never a failed one, which may have found a bug.
-fn run_undisturbed(process: &TrialProcess, scenario: Scenario) -> io::Result<Measurement> {
-    for _ in 0..ATTEMPTS {
-        match process.run(scenario, scenario.needs_guest())? {
-            Outcome::Measured(measurement) => return Ok(measurement),
-            Outcome::Disturbed(reason) => print_line(&format!("discarded: {scenario}: {reason}"))?,
-        }
-    }
-    Err(io::Error::other(format!("{ATTEMPTS} trials missed their timing; use an idle machine")))
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use std::{io, thread};
 
 use nix::sys::signal::Signal;
-use serde::{Deserialize, Serialize};
 use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::now;
 
@@ -19,11 +18,11 @@ use super::measurement::{Figure, Measurement};
 use super::scenario::{Event, Scenario};
 use crate::load::millis;
 use crate::pair::Node;
+use crate::pair::configuration::GARP_DELAY;
 use crate::pair::lab::Lab;
+use crate::pair::process::Outcome;
 
 const PAUSE: Duration = Duration::from_millis(40);
-/// The default of `garp_master_delay`, after which a new master repeats its gratuitous ARPs.
-const GARP_DELAY: Duration = Duration::from_secs(5);
 /// The clients continue for more than an advert interval after a handover, in case the VIP moves again.
 const FOLLOW_UP: Duration = Duration::from_millis(1200);
 /// The largest acceptable error in the phase of an event, and the longest acceptable stall of a client.
@@ -31,15 +30,8 @@ const TOLERANCE: Duration = Duration::from_millis(75);
 /// In a guest, all hosts share one slow CPU, so every new process delays the others.
 const GUEST_TOLERANCE: Duration = Duration::from_millis(250);
 
-#[derive(Serialize, Deserialize)]
-pub(super) enum Outcome {
-    Measured(Measurement),
-    /// The benchmark missed its own timing for this reason, so the trial must be repeated.
-    Disturbed(String),
-}
-
 /// Runs a trial and prints the logs of its daemons.
-pub(super) fn run(scenario: Scenario) -> io::Result<Outcome> {
+pub(super) fn run(scenario: Scenario) -> io::Result<Outcome<Measurement>> {
     let lab = Lab::new(scenario.network())?;
     let mut trial = Trial { lab: &lab, scenario, cluster: Cluster::new(&lab, scenario)?, disturbance: None };
     let outcome = trial.run();
@@ -67,7 +59,7 @@ impl EventTimes {
 }
 
 impl Trial<'_> {
-    fn run(&mut self) -> io::Result<Outcome> {
+    fn run(&mut self) -> io::Result<Outcome<Measurement>> {
         self.cluster.start()?;
         let times = self.cause_event()?;
         let ended = self.wait_until_settled()?;

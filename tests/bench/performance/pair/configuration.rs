@@ -1,8 +1,12 @@
 //! The blocks of a node's configuration that all benchmarks of a pair share.
 
+use std::time::Duration;
+
 use super::lab::Lab;
 use super::{Network, Node};
 
+/// The default of `garp_master_delay`, after which a new master repeats its gratuitous ARPs.
+pub(crate) const GARP_DELAY: Duration = Duration::from_secs(5);
 const FIRST_VRID: u8 = 51;
 
 /// Returns `global_defs` for VRRPv3, with additional `settings`.

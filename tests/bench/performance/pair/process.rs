@@ -1,11 +1,12 @@
 //! Runs several trials at a time, each in a process and in namespaces of its own.
 
+use std::fmt::Display;
 use std::sync::Mutex;
 use std::time::Duration;
 use std::{io, thread};
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::guest;
 
@@ -14,6 +15,15 @@ use super::Program;
 /// The delay between the first labs, so that their daemons do not start and hand over at the same time.
 const STAGGER: Duration = Duration::from_millis(370);
 const TIMEOUT: Duration = Duration::from_secs(180);
+const ATTEMPTS: usize = 4;
+
+/// The outcome of a trial that checks its own timing.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Outcome<T> {
+    Measured(T),
+    /// The benchmark missed its own timing for this reason, so the trial must be repeated.
+    Disturbed(String),
+}
 
 /// Starts this program again for each trial.
 pub(crate) struct TrialProcess {
@@ -46,6 +56,21 @@ impl TrialProcess {
             Some(outcome) if output.status.success() => Ok(serde_json::from_str(outcome)?),
             _ => Err(io::Error::other(format!("{}\n{stdout}{stderr}", output.status))),
         }
+    }
+
+    /// Repeats a disturbed trial, but never a failed one, which may have found a bug.
+    pub(crate) fn run_undisturbed<T: DeserializeOwned>(
+        &self,
+        scenario: impl Serialize + Display,
+        in_guest: bool,
+    ) -> io::Result<T> {
+        for _ in 0..ATTEMPTS {
+            match self.run(&scenario, in_guest)? {
+                Outcome::Measured(measurement) => return Ok(measurement),
+                Outcome::Disturbed(reason) => print_line(&format!("discarded: {scenario}: {reason}"))?,
+            }
+        }
+        Err(io::Error::other(format!("{ATTEMPTS} trials missed their timing; use an idle machine")))
     }
 }
 
