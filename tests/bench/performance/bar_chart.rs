@@ -27,6 +27,8 @@ const WIDTH: f64 = 800.0;
 const MARGIN: f64 = 16.0;
 const BARS_LEFT: f64 = 232.0;
 const LONGEST_BAR: f64 = 390.0;
+/// The length of a bar at zero. It remains visible, because its color identifies the line.
+const SLIVER: f64 = 2.0;
 const BAR_HEIGHT: f64 = 11.0;
 const LINE_HEIGHT: f64 = 14.0;
 const LEGEND_COLUMN: f64 = 180.0;
@@ -79,11 +81,20 @@ impl BarChart {
 
     pub(crate) fn bar(&mut self, key: Key, bar: Bar, label: &str) {
         let faint = bar.faint * self.pixels_per_unit;
-        // A sliver remains at zero, because its color identifies the line.
-        let solid = (bar.solid * self.pixels_per_unit).max(2.0);
+        let solid = (bar.solid * self.pixels_per_unit).max(SLIVER);
         self.rectangle("faint", BARS_LEFT, faint, key.color);
         self.rectangle("solid", BARS_LEFT + faint, solid, key.color);
         self.text(key.label_class(), BARS_LEFT + faint + solid + GAP, label);
+        self.top += LINE_HEIGHT;
+    }
+
+    /// Draws a solid bar up to `median`, and continues it faintly up to `worst`.
+    pub(crate) fn bar_with_worst(&mut self, key: Key, median: f64, worst: f64, label: &str) {
+        let solid = (median * self.pixels_per_unit).max(SLIVER);
+        let whole = (worst * self.pixels_per_unit).max(solid);
+        self.rectangle("faint", BARS_LEFT, whole, key.color);
+        self.rectangle("solid", BARS_LEFT, solid, key.color);
+        self.text(key.label_class(), BARS_LEFT + whole + GAP, label);
         self.top += LINE_HEIGHT;
     }
 

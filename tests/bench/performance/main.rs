@@ -2,7 +2,8 @@
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits
-//! client outages, broken connections, the largest configurations, busy hosts, scripts, load balancing, BFD and probes.
+//! client outages, broken connections, failures and hiccups, the largest configurations, busy hosts, scripts, load
+//! balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
@@ -37,17 +38,18 @@ use std::time::Duration;
 use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
-use crate::connections::{accept_rate, many};
+use crate::connections::{accept_rate, failover, many};
 use crate::rounds::ROUNDS;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
     connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | accept_rate [ROUNDS] | \
+    failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
 
 /// The benchmarks of the documentation, each with its arguments. They are run when none is named, with fewer rounds
-/// than on their own, so that they take little more than an hour.
+/// than on their own, so that they take less than two hours.
 const ALL: &[&str] = &[
     "outage",
     "outage variants",
@@ -55,6 +57,8 @@ const ALL: &[&str] = &[
     "connections variants 2",
     "connections many 3",
     "accept_rate",
+    "failover",
+    "hiccups",
     "balancing",
     "daemons 1",
     "steady here 3",
@@ -81,13 +85,21 @@ fn main() -> ExitCode {
         ["connections", "many", rounds @ ..] => many::run(number_or(rounds, ROUNDS)?),
         [many::TRIAL, size] => many::trial_main(size),
         ["connections", arguments @ ..] => {
-            let (moves, names): (Vec<_>, Vec<_>) =
-                arguments.iter().partition(|argument| argument.parse::<i64>().is_ok());
-            connections::run(&names, number_or(&moves, 20)?)
+            let (names, moves) = names_and_count(arguments, 20)?;
+            connections::run(&names, moves)
         }
         [connections::TRIAL, scenario] => connections::trial_main(scenario),
         ["accept_rate", rounds @ ..] => accept_rate::run(number_or(rounds, ROUNDS)?),
         [accept_rate::TRIAL, setup] => accept_rate::trial_main(setup),
+        ["failover", arguments @ ..] => {
+            let (names, runs) = names_and_count(arguments, 10)?;
+            failover::run(&names, runs)
+        }
+        ["hiccups", arguments @ ..] => {
+            let (names, count) = names_and_count(arguments, 100)?;
+            failover::run_hiccups(&names, count)
+        }
+        [failover::TRIAL, scenario] => failover::trial_main(scenario),
         ["steady", arguments @ ..] => {
             let (options, rounds): (Vec<_>, Vec<_>) =
                 arguments.iter().partition(|argument| ["quick", "here"].contains(argument));
@@ -121,6 +133,13 @@ fn number_or<T: FromStr + PartialOrd + From<u8>>(arguments: &[&str], default: T)
         }
         _ => Err(io::Error::other(USAGE)),
     }
+}
+
+/// Separates names from an optional count, which may be anywhere among them.
+fn names_and_count<'a>(arguments: &[&'a str], default: usize) -> io::Result<(Vec<&'a str>, usize)> {
+    let (numbers, names): (Vec<_>, Vec<_>) =
+        arguments.iter().partition(|argument| argument.parse::<i64>().is_ok());
+    Ok((names, number_or(&numbers, default)?))
 }
 
 /// Fails without root, for the benchmarks that cannot run in an unprivileged user namespace.

@@ -17,6 +17,10 @@ impl Samples {
     pub(crate) fn median(&self) -> f64 {
         if self.0.iter().any(|value| value.is_nan()) { f64::NAN } else { median(self.0.iter().copied()) }
     }
+
+    pub(crate) fn maximum(&self) -> f64 {
+        self.0.iter().copied().fold(f64::NAN, f64::max)
+    }
 }
 
 impl FromIterator<f64> for Samples {

@@ -1,22 +1,31 @@
 //! Starts and controls the daemons and proxies of both nodes, as an operator would.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
+use nix::unistd::Pid;
 use vrrpd_test_support::lan::Daemon;
 
 use super::backend;
-use super::configuration::{self, TrackedFile};
+use super::configuration::TrackedFile;
 use super::haproxy::Haproxy;
-use super::scenario::{Scenario, Setup};
 use super::topology::Topology;
-use crate::pair::Node;
+use crate::pair::lab::Lab;
 use crate::pair::timeline::Timeline;
+use crate::pair::{Node, Program};
+
+/// The daemon that both nodes run, and its configuration.
+pub(super) trait Deployment {
+    fn program(&self) -> Program;
+
+    /// Returns the configuration of `node`, whose files are in `directory`.
+    fn configuration(&self, lab: &Lab, node: Node, directory: &Path) -> String;
+}
 
 pub(super) struct Cluster<'a> {
     topology: &'a Topology,
-    scenario: Scenario,
+    deployment: Box<dyn Deployment>,
     members: [Member<'a>; 2],
     /// The logs of the daemons that have been stopped. A new daemon overwrites the file.
     earlier_logs: String,
@@ -32,9 +41,10 @@ struct Member<'a> {
 
 impl<'a> Cluster<'a> {
     /// Starts the web servers and HAProxy on both nodes, but no daemon.
-    pub(super) fn new(topology: &'a Topology, scenario: Scenario) -> io::Result<Self> {
+    pub(super) fn new(topology: &'a Topology, deployment: impl Deployment + 'static) -> io::Result<Self> {
+        let deployment = Box::new(deployment);
         let mut cluster =
-            Self { topology, scenario, members: Default::default(), earlier_logs: String::new() };
+            Self { topology, deployment, members: Default::default(), earlier_logs: String::new() };
         for node in Node::ALL {
             let directory = cluster.directory(node);
             fs::create_dir(&directory)?;
@@ -66,8 +76,8 @@ impl<'a> Cluster<'a> {
     pub(super) fn start_daemon(&mut self, node: Node) -> io::Result<()> {
         let lab = self.topology.lab();
         let directory = self.directory(node);
-        let program = self.scenario.setup().program().path()?;
-        let configuration = configuration::text(lab, self.scenario, node, &directory);
+        let program = self.deployment.program().path()?;
+        let configuration = self.deployment.configuration(lab, node, &directory);
         self.member(node).daemon = Some(Daemon::start(lab.host(node), &program, &directory, &configuration)?);
         Ok(())
     }
@@ -94,24 +104,34 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn switch_over(&mut self) -> io::Result<()> {
-        match self.scenario.setup() {
-            Setup::Keepalived => self.write_on_master(TrackedFile::Switchover, "1"),
-            Setup::Vrrpd | Setup::Drain => self.run_on_master(&["switchover", "--all"]),
+        match self.deployment.program() {
+            Program::Keepalived => self.write_on_master(TrackedFile::Switchover, "1"),
+            Program::Vrrpd => self.run_on_master(&["switchover", "--all"]),
         }
     }
 
     pub(super) fn switch_back(&mut self) -> io::Result<()> {
-        match self.scenario.setup() {
-            Setup::Keepalived => self.write_on_master(TrackedFile::Switchover, "0"),
-            Setup::Vrrpd | Setup::Drain => self.run_on_master(&["switchover", "--back", "--all"]),
+        match self.deployment.program() {
+            Program::Keepalived => self.write_on_master(TrackedFile::Switchover, "0"),
+            Program::Vrrpd => self.run_on_master(&["switchover", "--back", "--all"]),
         }
     }
 
     pub(super) fn enter_maintenance(&mut self) -> io::Result<()> {
-        match self.scenario.setup() {
-            Setup::Keepalived => self.write_on_master(TrackedFile::Maintenance, "1"),
-            Setup::Vrrpd | Setup::Drain => self.run_on_master(&["maintenance", "on", "--all"]),
+        match self.deployment.program() {
+            Program::Keepalived => self.write_on_master(TrackedFile::Maintenance, "1"),
+            Program::Vrrpd => self.run_on_master(&["maintenance", "on", "--all"]),
         }
+    }
+
+    pub(super) fn haproxy_pid(&self, node: Node) -> Option<Pid> {
+        self.members[node as usize].haproxy.as_ref().map(Haproxy::pid)
+    }
+
+    /// Returns whether the running daemon of `node` has been MASTER at any time.
+    pub(super) fn has_been_master(&self, node: Node) -> bool {
+        let daemon = self.members[node as usize].daemon.as_ref();
+        daemon.is_some_and(|daemon| daemon.log().contains("Entering MASTER STATE"))
     }
 
     pub(super) fn logs(&self) -> String {
@@ -142,13 +162,13 @@ impl<'a> Cluster<'a> {
     }
 
     fn run_on_master(&mut self, arguments: &[&str]) -> io::Result<()> {
-        let mut command = Command::new(self.scenario.setup().program().path()?);
+        let mut command = Command::new(self.deployment.program().path()?);
         command.arg("-r").arg(self.daemon(Node::Master).vrrp_pid_file()).args(arguments);
         command.env("STATE_DIRECTORY", self.directory(Node::Master));
         self.topology.lab().host(Node::Master).inside(|| crate::run(&mut command))
     }
 
-    fn directory(&self, node: Node) -> PathBuf {
+    pub(super) fn directory(&self, node: Node) -> PathBuf {
         self.topology.lab().directory().join(format!("{node:?}"))
     }
 

@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use super::cluster::Deployment;
 use super::scenario::{Scenario, Setup, Variant};
-use crate::pair::Node;
 use crate::pair::configuration::{block, global_defs, instances};
 use crate::pair::lab::Lab;
+use crate::pair::{Node, Program};
 
 /// The argument of `drain_connections`. Every download ends sooner.
 const DRAIN_SECONDS: u32 = 30;
@@ -43,15 +44,20 @@ impl TrackedFile {
     }
 }
 
-/// Returns the configuration of `node`, whose files are in `directory`.
-pub(super) fn text(lab: &Lab, scenario: Scenario, node: Node, directory: &Path) -> String {
-    let mut text = global_defs(&global_settings(scenario));
-    let mut settings = vec![format!("priority {}", scenario.priority(node))];
-    if scenario.setup() == Setup::Keepalived {
-        text.extend(TrackedFile::ALL.map(|file| file.definition(directory)));
-        settings.push(block("track_file", &TrackedFile::ALL.map(TrackedFile::name).join("\n")));
+impl Deployment for Scenario {
+    fn program(&self) -> Program {
+        self.setup().program()
     }
-    text + &instances(lab, node, &settings)
+
+    fn configuration(&self, lab: &Lab, node: Node, directory: &Path) -> String {
+        let mut text = global_defs(&global_settings(*self));
+        let mut settings = vec![format!("priority {}", self.priority(node))];
+        if self.setup() == Setup::Keepalived {
+            text.extend(TrackedFile::ALL.map(|file| file.definition(directory)));
+            settings.push(block("track_file", &TrackedFile::ALL.map(TrackedFile::name).join("\n")));
+        }
+        text + &instances(lab, node, &settings)
+    }
 }
 
 fn global_settings(scenario: Scenario) -> Vec<String> {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::{fs, io};
 
+use nix::unistd::Pid;
 use vrrpd_test_support::command::find;
 
 use super::backend;
@@ -22,6 +23,10 @@ impl Haproxy {
         let file = directory.join("haproxy.cfg");
         fs::write(&file, configuration(node))?;
         Command::new(path()?).args(["-db", "-f"]).arg(file).stdin(Stdio::null()).spawn().map(Self)
+    }
+
+    pub(super) fn pid(&self) -> Pid {
+        Pid::from_raw(self.0.id().cast_signed())
     }
 }
 

@@ -1,6 +1,7 @@
 //! `connections [NAME...] [MOVES]`: how many TCP connections through HAProxy break in a planned move of the VIP.
 //! `connections many [ROUNDS]`: a move and the move back with 100,000 connections, and what counting them costs.
 //! `accept_rate [ROUNDS]`: how fast a new master accepts connections while it forwards those of its predecessor.
+//! `failover` and `hiccups`: what the same pair does to its clients in an unplanned event; see [`failover`].
 //!
 //! Each move is a trial in a new lab. A NAME selects a variant, a kind of move or a setup; see [`Selection`]. Without
 //! a NAME, the benchmark also writes an SVG chart to the file that `CONNECTIONS_CHART` names, by default
@@ -11,6 +12,7 @@ mod backend;
 mod chart;
 mod cluster;
 mod configuration;
+pub(crate) mod failover;
 mod haproxy;
 pub(crate) mod many;
 mod report;
@@ -56,7 +58,7 @@ pub(crate) fn trial_main(scenario: &str) -> io::Result<()> {
 fn measure(scenarios: &[Scenario], moves: usize) -> io::Result<Vec<Series>> {
     let process = TrialProcess::new(TRIAL)?;
     haproxy::path()?;
-    let labs = concurrent_labs()?;
+    let labs = concurrent_labs(DEFAULT_LABS)?;
     let results: Vec<Mutex<Series>> = scenarios.iter().copied().map(Series::new).map(Mutex::new).collect();
     let jobs: Vec<_> = (0..moves).flat_map(|_| scenarios.iter().zip(&results)).collect();
     print_line(&format!("{} moves, in up to {labs} labs at a time", jobs.len()))?;
@@ -69,8 +71,8 @@ fn measure(scenarios: &[Scenario], moves: usize) -> io::Result<Vec<Series>> {
     Ok(results.into_iter().map(|series| series.into_inner().expect("no worker has panicked")).collect())
 }
 
-fn concurrent_labs() -> io::Result<usize> {
-    let Ok(labs) = std::env::var("LABS") else { return Ok(DEFAULT_LABS) };
+fn concurrent_labs(default: usize) -> io::Result<usize> {
+    let Ok(labs) = std::env::var("LABS") else { return Ok(default) };
     let invalid = |_| io::Error::other(format!("LABS is `{labs}`; set it to a positive number"));
     labs.parse().map(NonZeroUsize::get).map_err(invalid)
 }

@@ -10,7 +10,7 @@ use crate::pair::Node;
 
 /// A connection without progress for this long has stalled. TCP repeats a lost SYN after one second.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(3);
-const END_OF_HEADER: &[u8] = b"\r\n\r\n";
+pub(super) const END_OF_HEADER: &[u8] = b"\r\n\r\n";
 
 /// How a connection broke.
 #[derive(Debug, thiserror::Error)]

@@ -47,7 +47,11 @@ impl Selection {
 }
 
 /// Returns the `choices` that occur in `names`, or `None` if none does.
-fn named<T: Copy>(choices: &[T], name_of: fn(T) -> &'static str, names: &[&str]) -> Option<Vec<T>> {
+pub(super) fn named<T: Copy>(
+    choices: &[T],
+    name_of: fn(T) -> &'static str,
+    names: &[&str],
+) -> Option<Vec<T>> {
     let selected: Vec<T> =
         choices.iter().copied().filter(|&choice| names.contains(&name_of(choice))).collect();
     (!selected.is_empty()).then_some(selected)

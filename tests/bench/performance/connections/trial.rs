@@ -131,16 +131,19 @@ impl Trial<'_, '_> {
 
 /// Times are in seconds since the move `began`.
 fn describe_broken(connections: &[Connection], began: Instant) -> String {
-    let offset =
-        |time: Instant| time.duration_since(began).as_secs_f64() - began.duration_since(time).as_secs_f64();
     let mut lines = String::new();
     for connection in connections {
         if let Err(breakage) = connection.result() {
             let kind = if connection.is_download() { "download" } else { "request" };
-            let opened = offset(connection.opened());
-            let ended = offset(connection.ended());
+            let opened = offset(connection.opened(), began);
+            let ended = offset(connection.ended(), began);
             lines += &format!("the {kind} from {opened:+.3} s to {ended:+.3} s {breakage}\n");
         }
     }
     lines
+}
+
+/// Returns the seconds from `origin` to `time`, which are negative if `time` is earlier.
+pub(super) fn offset(time: Instant, origin: Instant) -> f64 {
+    time.duration_since(origin).as_secs_f64() - origin.duration_since(time).as_secs_f64()
 }
