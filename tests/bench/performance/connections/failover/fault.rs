@@ -2,38 +2,30 @@
 
 use std::io;
 use std::process::Command;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::scenario::Event;
+use super::scenario::{Event, Scenario};
 use crate::pair::Node;
 use crate::pair::lab::Lab;
 
-/// The hook precedes every socket and VMAC, and the sender gets no error, as if the switch had lost the advert.
-const DROP_ADVERTS: &str = "table netdev loss {
-    chain adverts {
-        type filter hook ingress device eth0 priority -500
-        meta l4proto vrrp drop
-    }
-}";
-const ACCEPT_ADVERTS: &str = "delete table netdev loss";
-
 pub(super) struct Fault<'a> {
     lab: &'a Lab,
-    event: Event,
+    scenario: Scenario,
     /// The master's HAProxy.
     proxy: Pid,
 }
 
 impl<'a> Fault<'a> {
-    pub(super) fn new(lab: &'a Lab, event: Event, proxy: Pid) -> Self {
-        Self { lab, event, proxy }
+    pub(super) fn new(lab: &'a Lab, scenario: Scenario, proxy: Pid) -> Self {
+        Self { lab, scenario, proxy }
     }
 
     pub(super) fn cause(&self) -> io::Result<()> {
-        match self.event {
+        match self.scenario.event() {
             Event::PowerLoss | Event::HostPause => {
                 signal(&self.host_processes(), Signal::SIGSTOP)?;
                 self.lab.connect_master(false)
@@ -42,13 +34,13 @@ impl<'a> Fault<'a> {
             Event::ProxyCrash => signal(&[self.proxy], Signal::SIGKILL),
             Event::ProxyHang | Event::ProxyPause => signal(&[self.proxy], Signal::SIGSTOP),
             Event::DaemonPause => signal(&self.daemon_processes(), Signal::SIGSTOP),
-            Event::LostAdverts => self.run_nft_on_nodes(DROP_ADVERTS),
+            Event::LostAdverts => self.drop_adverts(),
         }
     }
 
     /// Ends a hiccup. A failure remains.
     pub(super) fn undo(&self) -> io::Result<()> {
-        match self.event {
+        match self.scenario.event() {
             Event::PowerLoss | Event::Cable | Event::ProxyCrash | Event::ProxyHang => Ok(()),
             Event::HostPause => {
                 self.lab.connect_master(true)?;
@@ -57,7 +49,8 @@ impl<'a> Fault<'a> {
             Event::LinkFlap => self.lab.set_master_carrier(true),
             Event::ProxyPause => signal(&[self.proxy], Signal::SIGCONT),
             Event::DaemonPause => signal(&self.daemon_processes(), Signal::SIGCONT),
-            Event::LostAdverts => self.run_nft_on_nodes(ACCEPT_ADVERTS),
+            // The filter expires by itself.
+            Event::LostAdverts => Ok(()),
         }
     }
 
@@ -70,18 +63,36 @@ impl<'a> Fault<'a> {
     }
 
     /// Both commands run at once, so that the loss begins and ends in both directions together.
-    fn run_nft_on_nodes(&self, commands: &str) -> io::Result<()> {
+    fn drop_adverts(&self) -> io::Result<()> {
+        let ruleset = advert_filter(self.scenario.duration());
         let mut children = Vec::new();
         for node in Node::ALL {
-            children.push(self.lab.host(node).inside(|| Command::new("nft").arg(commands).spawn())?);
+            children.push(self.lab.host(node).inside(|| Command::new("nft").arg(&ruleset).spawn())?);
         }
         for mut child in children {
             if !child.wait()?.success() {
-                return Err(io::Error::other(format!("nft failed in: {commands}")));
+                return Err(io::Error::other(format!("nft failed in: {ruleset}")));
             }
         }
         Ok(())
     }
+}
+
+/// Returns rules that drop adverts for `duration`. The kernel's timeout is more precise than a second run of `nft`.
+///
+/// The hook precedes every socket and VMAC, and the sender gets no error, as if the switch had lost the advert.
+fn advert_filter(duration: Duration) -> String {
+    // A timeout of zero would never expire.
+    let milliseconds = duration.as_millis().max(1);
+    format!(
+        "table netdev loss {{
+             set protocols {{ type inet_proto; flags timeout; elements = {{ vrrp timeout {milliseconds}ms }}; }}
+             chain adverts {{
+                 type filter hook ingress device eth0 priority -500
+                 meta l4proto @protocols drop
+             }}
+         }}"
+    )
 }
 
 fn signal(processes: &[Pid], signal: Signal) -> io::Result<()> {

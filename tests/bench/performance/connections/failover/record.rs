@@ -119,21 +119,29 @@ impl Record {
 
     /// Returns the longest time between the starts of two answered clients, from `began` until now.
     pub(super) fn longest_outage(&self, began: Instant) -> Duration {
+        length(&self.outage_period(began))
+    }
+
+    /// Returns the longest time between two new clients in the longest outage, which limits its precision.
+    pub(super) fn resolution(&self, began: Instant) -> Duration {
+        length(&longest_gap(&self.attempts, self.outage_period(began)))
+    }
+
+    fn outage_period(&self, began: Instant) -> Range<Instant> {
         // The latest clients may still get their response.
         let ended = (Instant::now() - ANSWER_TIMEOUT).max(self.answers.last().copied().unwrap_or(began));
         longest_gap(&self.answers, began..ended)
     }
-
-    /// Returns the longest time between the starts of two new clients, which limits the precision of an outage.
-    pub(super) fn resolution(&self, period: Range<Instant>) -> Duration {
-        longest_gap(&self.attempts, period)
-    }
 }
 
 /// Returns the longest part of `period` that contains none of the `times`.
-fn longest_gap(times: &[Instant], period: Range<Instant>) -> Duration {
+fn longest_gap(times: &[Instant], period: Range<Instant>) -> Range<Instant> {
     let mut bounds: Vec<Instant> = times.iter().copied().filter(|time| period.contains(time)).collect();
     bounds.extend([period.start, period.end]);
     bounds.sort();
-    bounds.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
+    bounds.windows(2).map(|pair| pair[0]..pair[1]).max_by_key(length).unwrap_or(period)
+}
+
+fn length(period: &Range<Instant>) -> Duration {
+    period.end - period.start
 }

@@ -64,7 +64,7 @@ impl<'a> Trial<'a> {
             (ended - began).saturating_sub(self.scenario.duration())
         } else {
             require_failover(&measurement)?;
-            record.resolution(began..began + measurement.unanswered())
+            record.resolution(began)
         };
         if timing_error > TOLERANCE {
             return Ok(Outcome::Disturbed(format!("the benchmark was {timing_error:.0?} off schedule")));
@@ -100,7 +100,7 @@ impl<'a> Trial<'a> {
     /// Returns when a failure has happened, or when a hiccup is over.
     fn cause_event(&self, clients: &Clients<'_>, began: Instant) -> io::Result<()> {
         let proxy = self.cluster.haproxy_pid(Node::Master).expect("the cluster has started HAProxy");
-        let fault = Fault::new(self.lab, self.scenario.event(), proxy);
+        let fault = Fault::new(self.lab, self.scenario, proxy);
         fault.cause()?;
         if !self.scenario.event().is_hiccup() {
             return Ok(());
