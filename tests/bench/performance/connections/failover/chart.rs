@@ -5,7 +5,8 @@ use super::scenario::{Event, Setup};
 use crate::bar_chart::{BarChart, GRAY, GREEN, Key, ORANGE};
 use crate::table::Samples;
 
-const TIMING_NOTE: &str = "Default: advert_int 1, a check every 2 s. Fast: advert_int 0.1, a check every 0.15 s. vrrpd has drain_connections.";
+const TIMING_NOTE: &str = "Default: advert_int 1, a check every 2 s. \
+    Fast: advert_int 0.1, a check every 0.15 s. vrrpd has drain_connections.";
 const BAR_NOTE: &str = "The solid part of a bar is the median, and the faint part extends to the worst run.";
 
 /// What a chart shows.

@@ -72,7 +72,8 @@ pub(super) fn print_totals(runs: &[Run]) -> io::Result<()> {
     let measurements: Vec<&Measurement> = runs.iter().filter_map(|run| run.result().ok()).collect();
     let sum = |figure: fn(&Measurement) -> usize| measurements.iter().copied().map(figure).sum::<usize>();
     print_line(&format!(
-        "\n{} hiccups, of which {} caused a takeover and {} cost a connection. Of {} connections, {} broke and {} hang.",
+        "\n{} hiccups, of which {} caused a takeover and {} cost a connection. \
+         Of {} connections, {} broke and {} hang.",
         measurements.len(),
         sum(|measurement| measurement.has_backup_taken_over().into()),
         sum(|measurement| (measurement.lost() > 0).into()),
