@@ -45,6 +45,7 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         client_probe: None,
         drain: None,
         drain_warning: None,
+        hiccups: Vec::new(),
         state,
         reason: Reason::Start,
         since: Instant::ZERO,

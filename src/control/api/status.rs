@@ -13,6 +13,7 @@ use super::codes::{ConflictKind, ReportedObjectKind};
 use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
 use super::drain::Drain;
 use super::health::{Health, Problem};
+use super::hiccup::Hiccup;
 use super::monitors::Monitors;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
@@ -177,6 +178,10 @@ pub struct Instance {
     /// old master for as long as its drain could have lasted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_warning: Option<String>,
+    /// The last ten hiccups since the VRRP process started, the oldest first. Only pauses are recorded without
+    /// `drain_connections`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hiccups: Vec<Hiccup>,
     /// Whether notify scripts of the instance are queued or running.
     #[serde(default, rename = "has_hooks")]
     pub has_notify_scripts: bool,

@@ -24,8 +24,8 @@ use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use super::verdict_problems::VerdictProblems;
 use crate::api::{
-    self, BfdProblem, BfdSession, Change, Drain, HistoryState, Instance, InstanceState, Selector, Takeover,
-    Timestamp, VipStatus, WallClock,
+    self, BfdProblem, BfdSession, Change, Drain, Hiccup, HistoryState, Instance, InstanceState, Selector,
+    Takeover, Timestamp, VipStatus, WallClock,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -321,6 +321,7 @@ impl StateCache {
             fence_error: view.fence(status.fence_error.as_ref()),
             drain: status.drain.as_ref().map(|drain| Box::new(Drain::of(**drain, self.clock))),
             drain_warning: status.drain_warning.as_ref().map(ToString::to_string),
+            hiccups: status.hiccups.iter().map(|hiccup| Hiccup::of(hiccup, self.clock)).collect(),
             has_notify_scripts: status.is_notifying,
         })
     }

@@ -5,6 +5,7 @@ use std::slice;
 use chrono::{DateTime, Utc};
 
 use vrrpd_model::text::quote;
+use vrrpd_proto::drain::GRACE_PERIOD;
 use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
 
@@ -14,8 +15,8 @@ use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
 use super::{admin, changes, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
-    BfdProblem, Change, EndedOutage, Explanation, Health, Instance, InstanceExplanation, InstanceState,
-    NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
+    BfdProblem, Change, EndedOutage, Explanation, Health, Hiccup, Instance, InstanceExplanation,
+    InstanceState, NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
 };
 use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
@@ -43,6 +44,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
         lines.push(format!("{} cannot become MASTER: {}", instance.name, instance.faults.join(", ")));
     }
     lines.extend(instance_details(instance));
+    lines.extend(hiccups(instance));
     lines.extend(why.vips.iter().filter_map(ended_outage));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
 
@@ -83,8 +85,19 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
+    lines.extend(node.instances.iter().flat_map(hiccups).take(MAX_EXPLAINED));
     lines.extend(node.vips.iter().filter_map(ended_outage).take(MAX_EXPLAINED));
     paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
+}
+
+/// Describes the hiccups of an instance, the latest first. A pause can be too long for that term.
+fn hiccups(instance: &Instance) -> Vec<String> {
+    let mut lines = Vec::new();
+    for Hiccup { at, seconds, detail, .. } in instance.hiccups.iter().rev() {
+        let event = if *seconds <= GRACE_PERIOD.as_secs_f64() { "had a hiccup" } else { "was interrupted" };
+        lines.push(format!("{} {event} at {}: {detail}", instance.name, time(*at)));
+    }
+    lines
 }
 
 fn ended_outage(vip: &VipStatus) -> Option<String> {

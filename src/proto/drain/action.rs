@@ -9,7 +9,7 @@ use super::masters::AdvertSender;
 use super::signal::{OutgoingSignal, Signal};
 use super::target::DrainTarget;
 use super::warning::DrainWarning;
-use crate::vrrp::InstanceId;
+use crate::vrrp::{Hiccup, InstanceId};
 
 /// What the drains request from the engine.
 #[derive(Debug)]
@@ -17,10 +17,22 @@ pub(crate) enum DrainEffect {
     Perform(InstanceId, DrainAction),
     /// Count the connections. The result is [`DrainEvent::Counted`].
     Count(Vec<CountTarget>),
+    /// Keep the hiccup for status output.
+    Record(InstanceId, Hiccup),
+    Instance(InstanceId, InstanceEffect),
+}
+
+/// What the drains request from an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InstanceEffect {
     /// Announce each VIP once, if the instance is MASTER.
-    Announce(InstanceId),
+    Announce,
     /// Run `notify_drain`.
-    Notify(InstanceId),
+    Notify,
+    /// Send the last advert as MASTER again, because the winner has not received it.
+    RepeatPartingAdvert,
+    /// Stop waiting for the rules of a master, which are installed or have failed.
+    RulesSettled,
 }
 
 /// An action for one instance. It is performed in order with the instance's other actions.
@@ -43,6 +55,12 @@ pub enum DrainAction {
         /// Whether this node was still draining, so that it probably has connections already.
         was_draining: bool,
     },
+    /// Drop the segments of unknown connections until the given time, [`Self::Forward`] or [`Self::StopForwarding`]. The
+    /// instance's later actions must wait for the rules. The results are those of [`Self::Forward`].
+    Withhold {
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
     /// Forward the segments that the rules have been dropping; see [`DrainEvent::Forwarding`].
     ConfirmForwarding,
     StopForwarding,
@@ -56,7 +74,11 @@ pub enum DrainAction {
     /// Drop the resets with which the kernel refuses new connections. Clients still send their SYNs here until they learn
     /// of the successor, but the service may have stopped, and a NAT rule for local addresses no longer matches. A client
     /// that gets no answer tries again. The instance's later actions should wait for the rules.
-    DropRefusals(Arc<DrainTarget>),
+    DropRefusals {
+        target: Arc<DrainTarget>,
+        /// Whether the SYNs are dropped too. A service that hangs would accept connections, and never answer them.
+        drops_syns: bool,
+    },
     StopDroppingRefusals,
     /// Reset the connections, ahead of the queued actions. A connection whose reset cannot be sent is left alone, because
     /// it can continue if the VIP returns.
@@ -106,6 +128,8 @@ pub enum DrainEvent {
     Signal(IfIndex, Signal),
     /// Adverts arrive from a new source address, or in frames from a new MAC address.
     AdvertSender(AdvertSender),
+    /// The kernel has refused to send the multicast adverts of these instances. It may report a lost carrier only later.
+    AdvertsUnsent(Vec<InstanceId>),
     /// The node that has taken over these VIPs reports that it does not have `drain_connections`.
     SuccessorLacksKeyword(Vec<IpAddr>),
     /// The shutdown must not wait for drains. They end at once, and no other begins.

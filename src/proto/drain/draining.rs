@@ -6,6 +6,7 @@ use vrrpd_model::units::Instant;
 
 use super::action::{ConnectionCount, CountTarget, DrainAction, DrainEffect};
 use super::forwarding::ANSWER_TIMEOUT;
+use super::grace::{GRACE_PERIOD, Grace, Health};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::DrainStatus;
@@ -19,6 +20,19 @@ const SETTLE_TIME: Duration = Duration::from_millis(500);
 const RESIGNATION_MARGIN: Duration = Duration::from_millis(250);
 /// How long after its last query the successor is assumed to have stopped forwarding.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long after its master down interval a node that has recovered may need to be MASTER again.
+const RETURN_MARGIN: Duration = Duration::from_millis(500);
+
+/// How the VIPs pass from a node that begins to drain to its successor.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Succession {
+    /// Another node is MASTER already.
+    Complete,
+    /// Another node must advertise within this time.
+    Within(Duration),
+    /// This node has failed or was stalled, and may take the VIPs back. `has_successor` is set if another is MASTER.
+    AfterFailure { health: Health, has_successor: bool },
+}
 
 /// The drain of one instance.
 #[derive(Debug)]
@@ -42,6 +56,8 @@ pub(super) struct Drain {
     connections: Option<u64>,
     /// The warnings of the latest count.
     found: Vec<DrainWarning>,
+    /// `None` in a planned move. The service may then have been told to stop listening, which fails its check.
+    grace: Option<Grace>,
 }
 
 /// When and why a drain ends at the latest.
@@ -51,18 +67,25 @@ pub(super) struct Limit {
 }
 
 impl Drain {
-    /// `successor_timeout` is set if no other node has advertised yet.
     pub(super) fn begin(
         now: Instant,
         settings: DrainSettings,
         until: Instant,
-        successor_timeout: Option<Duration>,
+        succession: Succession,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let target = settings.target();
-        out.push(settings.action(DrainAction::Keep { target: target.clone(), until }));
-        out.push(settings.action(DrainAction::DropRefusals(target.clone())));
-        Self {
+        let successor_timeout = match succession {
+            Succession::Complete | Succession::AfterFailure { has_successor: true, .. } => None,
+            Succession::Within(timeout) => Some(timeout),
+            Succession::AfterFailure { .. } => Some(GRACE_PERIOD + return_time(&settings)),
+        };
+        let grace = match succession {
+            Succession::AfterFailure { health, .. } => Some(Grace::begin(now, health)),
+            Succession::Complete | Succession::Within(_) => None,
+        };
+
+        out.push(settings.action(DrainAction::Keep { target: settings.target().clone(), until }));
+        let drain = Self {
             settings,
             began: now,
             until,
@@ -74,6 +97,38 @@ impl Drain {
             queried_at: now,
             connections: None,
             found: Vec::new(),
+            grace,
+        };
+        drain.drop_refusals(out);
+        drain
+    }
+
+    /// Continues the drain of a previous VRRP process. Unless a command explains it, it may follow a failure.
+    pub(super) fn resume(
+        now: Instant,
+        settings: DrainSettings,
+        until: Instant,
+        is_commanded: bool,
+        out: &mut Vec<DrainEffect>,
+    ) -> Self {
+        let drain = Self::begin(now, settings, until, Succession::Complete, out);
+        Self { is_notify_pending: false, grace: (!is_commanded).then(|| Grace::resume(now)), ..drain }
+    }
+
+    fn drop_refusals(&self, out: &mut Vec<DrainEffect>) {
+        let drops_syns = self.grace.is_some_and(|grace| !grace.is_healthy());
+        let action = DrainAction::DropRefusals { target: self.settings.target().clone(), drops_syns };
+        out.push(self.settings.action(action));
+    }
+
+    /// Whether the drain lasts only while the node is healthy, or within a grace period.
+    pub(super) fn depends_on_health(&self) -> bool {
+        self.grace.is_some()
+    }
+
+    pub(super) fn record_health(&mut self, now: Instant, health: Health, out: &mut Vec<DrainEffect>) {
+        if self.grace.as_mut().is_some_and(|grace| grace.record(now, health)) {
+            self.drop_refusals(out);
         }
     }
 
@@ -109,7 +164,9 @@ impl Drain {
 
     /// Returns when `notify_drain` runs. Clients that it disconnects must reconnect to the successor.
     pub(super) fn notify_at(&self) -> Option<Instant> {
-        self.settled_at.filter(|_| self.is_notify_pending)
+        let settled_at = self.settled_at.filter(|_| self.is_notify_pending)?;
+        let Some(grace) = self.grace else { return Some(settled_at) };
+        Some(settled_at.max(grace.stayed_away_at(return_time(&self.settings))?))
     }
 
     pub(super) fn record_notified(&mut self) {
@@ -181,6 +238,9 @@ impl Drain {
         }
         self.connections = Some(count.connections);
         self.found = count.warnings;
+        if self.grace.is_some_and(|grace| grace.is_running(started)) {
+            self.found.retain(|warning| !warning.concerns_routes());
+        }
         count.connections == 0 && self.settled_at.is_some_and(|at| at <= started)
     }
 
@@ -218,6 +278,9 @@ impl Drain {
         if let Some(at) = self.stop_deadline.filter(|at| *at <= self.until) {
             limit = Limit { at: at - RESET_MARGIN, why: "the daemon is stopping, and can wait no longer" };
         }
+        if let Some(at) = self.grace_deadline().filter(|at| *at < limit.at) {
+            limit = Limit { at, why: "this node has not recovered from its failure" };
+        }
         match self.advert_deadline.filter(|at| *at < limit.at) {
             Some(at) if self.settled_at.is_none() => Limit { at, why: "no other node took over" },
             Some(at) => Limit { at, why: "the daemon is stopping, and no master is left" },
@@ -225,8 +288,18 @@ impl Drain {
         }
     }
 
+    fn grace_deadline(&self) -> Option<Instant> {
+        self.grace?.deadline()
+    }
+
     pub(super) fn status(&self) -> DrainStatus {
-        let until = self.until.min(self.stop_deadline.unwrap_or(Instant::MAX));
+        let earlier = Instant::earliest(&[self.stop_deadline, self.grace_deadline()]);
+        let until = self.until.min(earlier.unwrap_or(Instant::MAX));
         DrainStatus::Draining { until, connections: self.connections }
     }
+}
+
+/// Returns how long a node that has recovered needs to preempt, or to take over without a master.
+fn return_time(settings: &DrainSettings) -> Duration {
+    settings.master_down_interval() + RETURN_MARGIN
 }

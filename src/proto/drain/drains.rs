@@ -6,21 +6,24 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::config::DrainScope;
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::units::Instant;
 
-use super::action::{ConnectionCount, DrainAction, DrainEffect, DrainEvent, KernelSupport};
-use super::draining::{Drain, RESET_MARGIN};
+use super::action::{ConnectionCount, DrainAction, DrainEffect, DrainEvent, InstanceEffect, KernelSupport};
+use super::draining::{Drain, RESET_MARGIN, Succession};
 use super::endpoint::Endpoint;
-use super::forwarding::{Forwarding, Predecessor};
-use super::masters::{HeardAdvert, Masters};
+use super::forwardings::Forwardings;
+use super::grace::{GRACE_PERIOD, Health};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainStatus, SavedDrain};
 use super::warning::DrainWarning;
-use crate::vrrp::InstanceId;
+use crate::vrrp::{AdminState, Election, InstanceId, Predecessor};
 
 /// For how long after an expected takeover its chains stay, because the rest of a sync group may be due later.
 const PREPARATION_MARGIN: Duration = Duration::from_secs(1);
+/// For how much longer a former master forwards than its successor should need to attract all clients. A busy successor
+/// announces the VIPs late, and this node would reset the segments of that successor's connections.
+const FORWARDING_MARGIN: Duration = Duration::from_secs(1);
 /// The pause between two counts of the connections is this multiple of their duration, because each visits every
 /// connection of the host.
 const PAUSE_PER_COUNT: u32 = 10;
@@ -32,11 +35,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(1500);
 #[derive(Debug, Default)]
 pub(crate) struct Drains {
     drains: BTreeMap<InstanceId, Drain>,
-    forwardings: BTreeMap<InstanceId, Forwarding>,
-    /// The cookies of the forwardings whose predecessor has not yet said that its drain is over. That may follow the
-    /// end of the forwarding.
-    awaited_ends: BTreeMap<InstanceId, u32>,
-    masters: Masters,
+    forwardings: Forwardings,
     warnings: BTreeMap<InstanceId, ShownWarning>,
     /// The instances that have given up their drain before the successor's first query, each with the time until which a
     /// shutdown waits to answer it. The successor would otherwise forward for seconds.
@@ -75,13 +74,13 @@ impl Drains {
         self.is_supported().then(|| settings.action(action))
     }
 
-    /// Handles an instance that has become MASTER. `predecessor` is the master that has resigned or was preempted.
-    /// Without one, an earlier forwarding continues. Returns the actions that must follow the addition of the VIPs.
+    /// Handles an instance that has become MASTER. Without a `predecessor`, an earlier forwarding continues. Returns the
+    /// actions that must follow the addition of the VIPs.
     pub(crate) fn take_over(
         &mut self,
         now: Instant,
         settings: DrainSettings,
-        predecessor: Option<IpAddr>,
+        predecessor: Option<Predecessor>,
         out: &mut Vec<DrainEffect>,
     ) -> Vec<DrainEffect> {
         let id = settings.id();
@@ -95,41 +94,26 @@ impl Drains {
             drain.release(&mut after_vips);
         }
 
-        // Even a kernel without the rules begins, so that its failure ends the predecessor's drain.
-        if let Some(address) = predecessor {
-            match self.masters.mac(settings.target().interface(), address) {
-                Some(mac) => {
-                    let (to, until) = (Predecessor { mac, address: Some(address) }, now + settings.time());
-                    let forwarding = Forwarding::begin(now, settings, to, until, drain.is_some(), out);
-                    self.add_forwarding(id, forwarding);
-                }
-                None => warn!(
-                    instance = %settings.name(),
-                    "cannot forward TCP connections to {address}, because its MAC address is unknown: it lacks \
-                     `drain_connections`, or is not on the link of {}",
-                    settings.target().interface_name()
-                ),
-            }
+        if let Some(predecessor) = predecessor {
+            self.forwardings.take_over(now, settings, predecessor, drain.is_some(), out);
+        } else if drain.is_some_and(|drain| drain.depends_on_health()) {
+            // The adverts of an interim master may be missing, as when a link has only just come up.
+            self.forwardings.suspect_rival(now, settings, out);
         }
         after_vips
     }
 
-    fn add_forwarding(&mut self, id: InstanceId, forwarding: Forwarding) {
-        self.awaited_ends.insert(id, forwarding.cookie());
-        self.forwardings.insert(id, forwarding);
-    }
-
-    /// Begins the drain of an instance that is about to remove its VIPs. `successor_timeout` is set if no other node
-    /// has advertised yet. Returns the actions that must follow the removal.
+    /// Begins the drain of an instance that is about to remove its VIPs. Returns the actions that must follow the removal.
     pub(crate) fn drain(
         &mut self,
         now: Instant,
         settings: DrainSettings,
-        successor_timeout: Option<Duration>,
+        succession: Succession,
         out: &mut Vec<DrainEffect>,
     ) -> Vec<DrainEffect> {
         let until = (now + settings.time()).min(self.stop_deadline.unwrap_or(Instant::MAX));
-        if until <= now + RESET_MARGIN {
+        let has_failed = matches!(succession, Succession::AfterFailure { .. });
+        if until <= now + RESET_MARGIN || (has_failed && !self.is_supported()) {
             return self.reset(&settings, out);
         }
         if !self.is_supported() {
@@ -137,9 +121,15 @@ impl Drains {
             return Vec::new();
         }
 
-        let seconds = until.since(now).as_secs_f64().round();
-        info!(instance = %settings.name(), "draining TCP connections for at most {seconds} s");
-        self.add_drain(now, Drain::begin(now, settings, until, successor_timeout, out));
+        let (name, seconds) = (settings.name(), until.since(now).as_secs_f64().round());
+        if let Succession::AfterFailure { health: Health::Failing, .. } = succession {
+            let grace = GRACE_PERIOD.as_secs();
+            info!(instance = %name, "keeping the TCP connections for {grace} s, in case this failure is a hiccup");
+        } else {
+            info!(instance = %name, "draining TCP connections for at most {seconds} s");
+        }
+        self.forwardings.renew(now, settings.id());
+        self.add_drain(now, Drain::begin(now, settings, until, succession, out));
         Vec::new()
     }
 
@@ -150,15 +140,14 @@ impl Drains {
             out.push(settings.action(DrainAction::Reset(settings.target().clone())));
         }
         let mut after_removal = Vec::new();
-        self.stop_forwarding(settings.id(), "this node has left MASTER", &mut after_removal);
+        self.forwardings.stop(settings.id(), "this node has left MASTER", &mut after_removal);
         after_removal
     }
 
     /// Ends an instance's drain and forwarding, because it no longer has the keyword.
     pub(crate) fn cancel(&mut self, id: InstanceId, out: &mut Vec<DrainEffect>) {
         let why = "the configuration has changed";
-        self.awaited_ends.remove(&id);
-        self.stop_forwarding(id, why, out);
+        self.forwardings.remove(id, why, out);
         self.end_drain(id, why, out);
     }
 
@@ -167,12 +156,12 @@ impl Drains {
         &mut self,
         now: Instant,
         settings: DrainSettings,
-        is_master: bool,
+        election: &Election,
         saved: &[SavedDrain],
         out: &mut Vec<DrainEffect>,
     ) {
-        // Only a master forwards, and only another instance drains.
-        let fits = |saved: &&SavedDrain| saved.forwards_to.is_some() == is_master;
+        // A master resumes a saved forwarding, and any other state a saved drain.
+        let fits = |saved: &&SavedDrain| saved.forwards_to.is_some() == election.is_master();
         let Some(saved) =
             saved.iter().filter(fits).find(|saved| settings.target().vips().contains(&saved.vip))
         else {
@@ -180,13 +169,11 @@ impl Drains {
         };
 
         if let Some(mac) = saved.forwards_to {
-            let (id, to) = (settings.id(), Predecessor { mac, address: None });
-            self.add_forwarding(id, Forwarding::begin(now, settings, to, saved.until, false, out));
+            self.forwardings.resume(now, settings, mac, saved.until, out);
         } else {
             info!(instance = %settings.name(), "continuing the drain of the previous VRRP process");
-            let mut drain = Drain::begin(now, settings, saved.until, None, out);
-            drain.record_notified();
-            self.add_drain(now, drain);
+            let is_commanded = election.conditions().admin_state != AdminState::Ordinary;
+            self.add_drain(now, Drain::resume(now, settings, saved.until, is_commanded, out));
         }
     }
 
@@ -217,11 +204,12 @@ impl Drains {
     fn end_drain(&mut self, id: InstanceId, why: &str, out: &mut Vec<DrainEffect>) {
         let Some(drain) = self.drains.remove(&id) else { return };
         info!(instance = %drain.settings().name(), "the drain has ended, because {why}");
-        self.stop_forwarding(id, "this node has left MASTER", out);
+        self.forwardings.stop(id, "this node has left MASTER", out);
         drain.end(true, out);
     }
 
-    /// Ends a drain that would be useless or harmful, and leaves its connections as they would be without the keyword.
+    /// Ends a drain that would be useless or harmful. In a planned move, its connections are left as they would be without
+    /// the keyword.
     fn give_up(&mut self, id: InstanceId, warning: DrainWarning, out: &mut Vec<DrainEffect>) {
         let Some(drain) = self.drains.remove(&id) else { return };
         self.warn(drain.settings(), warning, drain.until());
@@ -229,9 +217,10 @@ impl Drains {
             self.unanswered.insert(id, deadline);
         }
 
-        self.stop_forwarding(id, "this node has left MASTER", out);
+        self.forwardings.stop(id, "this node has left MASTER", out);
         // The network may have dropped a client's last acknowledgement, for which it would otherwise have got a reset.
-        let resets = drain.settings().has_reset_connections() || warning == DrainWarning::Unconfirmed;
+        let is_unconfirmed = warning == DrainWarning::Unconfirmed;
+        let resets = drain.settings().has_reset_connections() || drain.depends_on_health() || is_unconfirmed;
         drain.end(resets, out);
     }
 
@@ -240,10 +229,29 @@ impl Drains {
         self.warnings.insert(settings.id(), ShownWarning { warning, until });
     }
 
-    fn stop_forwarding(&mut self, id: InstanceId, why: &str, out: &mut Vec<DrainEffect>) {
-        if let Some(forwarding) = self.forwardings.remove(&id) {
-            forwarding.end(why, out);
+    /// Returns the instances whose health must be passed to [`Self::record_health`].
+    pub(crate) fn depending_on_health(&self) -> impl Iterator<Item = InstanceId> {
+        self.drains.iter().filter(|(_, drain)| drain.depends_on_health()).map(|(id, _)| *id)
+    }
+
+    pub(crate) fn record_health(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        health: Health,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if let Some(drain) = self.drains.get_mut(&id) {
+            drain.record_health(now, health, out);
         }
+    }
+
+    pub(crate) fn forwardings(&self) -> &Forwardings {
+        &self.forwardings
+    }
+
+    pub(crate) fn forwardings_mut(&mut self) -> &mut Forwardings {
+        &mut self.forwardings
     }
 }
 
@@ -267,25 +275,6 @@ impl Drains {
         }
     }
 
-    /// Whether the adverts from `address` need not be passed to [`Self::locate_master`].
-    pub(crate) fn knows_master(&self, interface: IfIndex, address: IpAddr) -> bool {
-        self.masters.is_known(interface, address)
-    }
-
-    /// Asks the sender of an advert for its MAC address, unless that is known.
-    pub(crate) fn locate_master(
-        &mut self,
-        now: Instant,
-        id: InstanceId,
-        own: Endpoint,
-        advert: HeardAdvert,
-        out: &mut Vec<DrainEffect>,
-    ) {
-        if let Some(request) = self.masters.record_advert(now, own, advert) {
-            out.push(DrainEffect::Perform(id, DrainAction::Signal(request)));
-        }
-    }
-
     /// Handles a signal for an instance, and answers it.
     pub(crate) fn receive(
         &mut self,
@@ -299,7 +288,26 @@ impl Drains {
         match signal.kind {
             // A master may be about to yield. If it has taken the VIPs back instead, its connections still need the
             // forwarding until all clients have moved.
-            SignalKind::Query { .. } if is_master => {}
+            SignalKind::Query { .. } if is_master => {
+                if self.forwardings.status(id).is_none() {
+                    let answer = own.answer(signal, SignalKind::AdvertMissing);
+                    out.push(DrainEffect::Perform(id, DrainAction::Signal(answer)));
+                }
+            }
+            SignalKind::AdvertMissing => {
+                let is_unqueried = self.drains.get(&id).is_some_and(|drain| !drain.is_queried(now));
+                if is_unqueried && self.forwardings.is_awaited(id, signal) {
+                    out.push(DrainEffect::Instance(id, InstanceEffect::RepeatPartingAdvert));
+                }
+            }
+            SignalKind::Inquiry => {
+                if let Some(drain) = self.drains.get(&id) {
+                    out.push(DrainEffect::Perform(
+                        id,
+                        DrainAction::Signal(own.answer(signal, drain.answer())),
+                    ));
+                }
+            }
             SignalKind::Query { .. } => {
                 let action = match self.answer_query(now, id, signal, out) {
                     kind @ SignalKind::NotDraining => {
@@ -316,13 +324,15 @@ impl Drains {
                 }
             }
             SignalKind::Examining | SignalKind::Draining | SignalKind::NotDraining => {
-                self.record_answer(now, id, signal, out)
+                self.forwardings.record_answer(now, id, signal, out)
             }
             SignalKind::AddressRequest => {
                 let reply = own.answer(signal, SignalKind::AddressReply);
                 out.push(DrainEffect::Perform(id, DrainAction::Signal(reply)));
             }
-            SignalKind::AddressReply => self.masters.record_reply(own.interface(), signal),
+            SignalKind::AddressReply => {
+                self.forwardings.record_address_reply(now, own.interface(), signal, out)
+            }
         }
     }
 
@@ -339,22 +349,6 @@ impl Drains {
             self.review(now, id, out);
         }
         self.drains.get(&id).map_or(SignalKind::NotDraining, Drain::answer)
-    }
-
-    fn record_answer(&mut self, now: Instant, id: InstanceId, answer: Signal, out: &mut Vec<DrainEffect>) {
-        let is_awaited = self.awaited_ends.get(&id) == Some(&answer.cookie);
-        if is_awaited && answer.kind == SignalKind::NotDraining {
-            self.awaited_ends.remove(&id);
-            self.stop_forwarding(id, "the previous master is not draining", out);
-            // A network that learns addresses from IP packets has last seen the VIPs at the predecessor.
-            out.push(DrainEffect::Announce(id));
-        } else if let Some(forwarding) = self.forwardings.get_mut(&id) {
-            if is_awaited {
-                forwarding.confirm(now, answer, out);
-            } else {
-                forwarding.report_stray(answer);
-            }
-        }
     }
 
     /// Gives a drain up, or warns about it, if what is now known requires that.
@@ -374,25 +368,17 @@ impl Drains {
 
 /// Results and timers.
 impl Drains {
-    /// Handles any event but [`DrainEvent::Signal`], whose instance the caller must find for [`Self::receive`].
+    /// Handles any event but [`DrainEvent::Signal`] and [`DrainEvent::AdvertsUnsent`], which need their instances.
     pub(crate) fn handle(&mut self, now: Instant, event: DrainEvent, out: &mut Vec<DrainEffect>) {
         match event {
             DrainEvent::Supported(support) => self.support = support,
             DrainEvent::Counted(counts) => self.record_counts(now, counts, out),
             DrainEvent::Forwarding { instance, until, needs_confirmation } => {
-                if let Some(forwarding) =
-                    self.forwardings.get_mut(&instance).filter(|one| one.until() == until)
-                {
-                    forwarding.record_rules(now, needs_confirmation);
-                    forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
-                }
+                let has_egress_hook = self.support == KernelSupport::Full;
+                self.forwardings.record_rules(now, instance, until, needs_confirmation, has_egress_hook, out);
             }
             DrainEvent::NotForwarding { instance, until } => {
-                if self.forwardings.get(&instance).is_some_and(|forwarding| forwarding.until() == until)
-                    && let Some(forwarding) = self.forwardings.remove(&instance)
-                {
-                    forwarding.fail(out);
-                }
+                self.forwardings.record_failure(instance, until, out)
             }
             DrainEvent::NotKept { instance, until } => {
                 if self.drains.get(&instance).is_some_and(|drain| drain.until() == until) {
@@ -409,8 +395,8 @@ impl Drains {
                 self.unanswered.clear();
                 self.due(now, out);
             }
-            DrainEvent::AdvertSender(sender) => self.masters.record_sender(sender),
-            DrainEvent::Signal(..) => {}
+            DrainEvent::AdvertSender(sender) => self.forwardings.record_sender(now, sender, out),
+            DrainEvent::Signal(..) | DrainEvent::AdvertsUnsent(_) => {}
         }
     }
 
@@ -436,8 +422,8 @@ impl Drains {
             if let Counting::DueAt(at) = self.counting { Some(at) } else { None },
             self.drains.values().map(|drain| drain.limit().at).min(),
             self.drains.values().filter_map(Drain::notify_at).min(),
-            self.forwardings.values().map(Forwarding::deadline).min(),
-            self.forwardings.keys().filter_map(|id| self.settled_at(*id)).min(),
+            self.forwardings.deadline(),
+            self.forwardings.instances().filter_map(|id| self.end_of_forwarding(id)).min(),
             self.warnings.values().map(|shown| shown.until).min(),
             self.unanswered.values().copied().min(),
         ])
@@ -446,10 +432,8 @@ impl Drains {
     /// Runs the expired timers.
     pub(crate) fn due(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         self.end_expired_drains(now, out);
-        self.end_expired_forwardings(now, out);
-        for forwarding in self.forwardings.values_mut() {
-            forwarding.query_if_due(now, self.support == KernelSupport::Full, out);
-        }
+        self.stop_forwarding_of_backups(now, out);
+        self.forwardings.due(now, self.support == KernelSupport::Full, out);
         self.warnings.retain(|_, shown| now < shown.until);
         self.unanswered.retain(|_, until| now < *until);
         self.count_if_due(now, out);
@@ -460,7 +444,7 @@ impl Drains {
         for (id, drain) in &mut self.drains {
             if drain.notify_at().is_some_and(|at| at <= now) {
                 drain.record_notified();
-                out.push(DrainEffect::Notify(*id));
+                out.push(DrainEffect::Instance(*id, InstanceEffect::Notify));
             }
         }
     }
@@ -478,17 +462,11 @@ impl Drains {
         }
     }
 
-    fn end_expired_forwardings(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
-        let mut expired = Vec::new();
-        for (id, forwarding) in &self.forwardings {
-            if let Some(why) = forwarding.expiry(now) {
-                expired.push((*id, why));
-            } else if self.settled_at(*id).is_some_and(|at| at <= now) {
-                expired.push((*id, "another node is MASTER"));
-            }
-        }
-        for (id, why) in expired {
-            self.stop_forwarding(id, why, out);
+    fn stop_forwarding_of_backups(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
+        let mut settled: Vec<InstanceId> = self.forwardings.instances().collect();
+        settled.retain(|id| self.end_of_forwarding(*id).is_some_and(|at| at <= now));
+        for id in settled {
+            self.forwardings.stop(id, "another node is MASTER", out);
         }
     }
 
@@ -506,8 +484,9 @@ impl Drains {
 
 /// Queries.
 impl Drains {
-    fn settled_at(&self, id: InstanceId) -> Option<Instant> {
-        self.drains.get(&id)?.settled_at()
+    /// Returns when an instance that has left MASTER stops forwarding.
+    fn end_of_forwarding(&self, id: InstanceId) -> Option<Instant> {
+        Some(self.drains.get(&id)?.settled_at()? + FORWARDING_MARGIN)
     }
 
     fn draining_instances_with(&self, vips: &[IpAddr]) -> Vec<InstanceId> {
@@ -529,10 +508,15 @@ impl Drains {
         !self.drains.is_empty() || !self.unanswered.is_empty()
     }
 
+    /// Whether the instance drains, or has rules.
+    pub(crate) fn involves(&self, id: InstanceId) -> bool {
+        self.drains.contains_key(&id) || self.forwardings.contains(id)
+    }
+
     pub(crate) fn status(&self, id: InstanceId) -> Option<DrainStatus> {
         match self.drains.get(&id) {
             Some(drain) => Some(drain.status()),
-            None => self.forwardings.get(&id).map(Forwarding::status),
+            None => self.forwardings.status(id),
         }
     }
 

@@ -51,6 +51,13 @@ impl Endpoint {
         query
     }
 
+    /// Returns an inquiry, which takes the path of a query.
+    pub(super) fn inquiry(self, to: MacAddr, cookie: u32) -> OutgoingSignal {
+        let mut inquiry = self.signal(to, cookie, SignalKind::Inquiry);
+        inquiry.signal.source = Signal::reserved_source(self.family);
+        inquiry
+    }
+
     pub(super) fn answer(self, request: Signal, kind: SignalKind) -> OutgoingSignal {
         let mut answer = self.signal(request.sender, request.cookie, kind);
         answer.signal.query_family = request.query_family;

@@ -10,6 +10,7 @@ use super::action::{DrainAction, DrainEffect};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::DrainStatus;
+use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
 
 /// How long a master forwards without an answer. That covers a restart of the predecessor's VRRP process, and ends
 /// before a client's retransmission at 3 s.
@@ -21,19 +22,40 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
+/// For how long after a silent master's last advert its successor forwards without an answer. A client's retransmission
+/// at about 3 s then gets its reset.
+pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_millis(2800);
+
 /// The node to which a master forwards.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Predecessor {
-    pub(super) mac: MacAddr,
+pub(super) struct Destination {
+    mac: MacAddr,
     /// The source address of its adverts; `None` if a previous VRRP process has begun the forwarding.
-    pub(super) address: Option<IpAddr>,
+    address: Option<IpAddr>,
+    /// The time of its last advert, while nothing has shown that it is still running.
+    silent_since: Option<Instant>,
+}
+
+impl Destination {
+    pub(super) fn new(mac: MacAddr, address: IpAddr) -> Self {
+        Self { mac, address: Some(address), silent_since: None }
+    }
+
+    pub(super) fn silent(mac: MacAddr, address: IpAddr, last_advert: Instant) -> Self {
+        Self { silent_since: Some(last_advert), ..Self::new(mac, address) }
+    }
+
+    pub(super) fn resumed(mac: MacAddr) -> Self {
+        Self { mac, address: None, silent_since: None }
+    }
 }
 
 /// The forwarding of one instance.
 #[derive(Debug)]
 pub(super) struct Forwarding {
     settings: DrainSettings,
-    to: Predecessor,
+    to: Destination,
+    began: Instant,
     until: Instant,
     /// One for each family of the VIPs.
     queries: Vec<Queries>,
@@ -44,6 +66,8 @@ pub(super) struct Forwarding {
     /// Whether the predecessor has answered.
     is_answered: bool,
     has_logged_stray_answer: bool,
+    /// Since when the predecessor, a rival, had not received this node's adverts. Its first answer ends that hiccup.
+    unheard_since: Option<Instant>,
 }
 
 /// The queries that take the path of the segments of one family.
@@ -59,7 +83,7 @@ impl Forwarding {
     pub(super) fn begin(
         now: Instant,
         settings: DrainSettings,
-        to: Predecessor,
+        to: Destination,
         until: Instant,
         was_draining: bool,
         out: &mut Vec<DrainEffect>,
@@ -82,12 +106,14 @@ impl Forwarding {
         Self {
             settings,
             to,
+            began: now,
             until,
             queries,
             has_rules: false,
             needs_confirmation: false,
             is_answered: false,
             has_logged_stray_answer: false,
+            unheard_since: None,
         }
     }
 
@@ -104,6 +130,22 @@ impl Forwarding {
         out.push(self.settings.action(DrainAction::Signal(signal)));
     }
 
+    pub(super) fn record_unheard_since(&mut self, since: Option<Instant>) {
+        self.unheard_since = since;
+    }
+
+    pub(super) fn id(&self) -> InstanceId {
+        self.settings.id()
+    }
+
+    pub(super) fn has_rules(&self) -> bool {
+        self.has_rules
+    }
+
+    pub(super) fn awaits_silent_master(&self) -> bool {
+        self.to.silent_since.is_some()
+    }
+
     pub(super) fn until(&self) -> Instant {
         self.until
     }
@@ -116,7 +158,11 @@ impl Forwarding {
     pub(super) fn record_rules(&mut self, now: Instant, needs_confirmation: bool) {
         if let Some(predecessor) = self.to.address {
             let (name, seconds) = (self.settings.name(), self.settings.time().as_secs());
-            info!(instance = %name, "forwarding the TCP connections of {predecessor} for at most {seconds} s");
+            if self.awaits_silent_master() {
+                info!(instance = %name, "forwarding the TCP connections of {predecessor}, in case it has a hiccup");
+            } else {
+                info!(instance = %name, "forwarding the TCP connections of {predecessor} for at most {seconds} s");
+            }
         }
         for queries in &mut self.queries {
             queries.next_at = now;
@@ -126,9 +172,43 @@ impl Forwarding {
         self.needs_confirmation = needs_confirmation;
     }
 
-    /// Logs the first answer that does not belong to this forwarding.
-    pub(super) fn report_stray(&mut self, answer: Signal) {
-        if !std::mem::replace(&mut self.has_logged_stray_answer, true) {
+    /// Restarts the time for an answer, which a predecessor does not give while it is MASTER again.
+    pub(super) fn renew(&mut self, now: Instant) {
+        for queries in &mut self.queries {
+            queries.confirmed_at = now;
+        }
+    }
+
+    /// Records an advert of another master, which may be the silent predecessor.
+    pub(super) fn record_advert(&mut self, now: Instant, sender: IpAddr, out: &mut Vec<DrainEffect>) {
+        if self.to.address == Some(sender) {
+            self.end_silence(now, out);
+        }
+    }
+
+    fn end_silence(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
+        if let Some(since) = self.to.silent_since.take() {
+            self.renew(now);
+            self.record_hiccup(now, since, HiccupCause::SilentMaster, out);
+        }
+    }
+
+    fn record_hiccup(
+        &self,
+        now: Instant,
+        since: Instant,
+        cause: fn(IpAddr) -> HiccupCause,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if let Some(address) = self.to.address {
+            out.push(DrainEffect::Record(self.id(), Hiccup::new(since, now.since(since), cause(address))));
+        }
+    }
+
+    /// Logs the first answer that does not belong to this forwarding. At its beginning, the answers to an inquiry or to
+    /// the forwarding that it has replaced may still arrive.
+    pub(super) fn report_stray(&mut self, now: Instant, answer: Signal) {
+        if self.began + QUERY_INTERVAL <= now && !std::mem::replace(&mut self.has_logged_stray_answer, true) {
             warn!(
                 instance = %self.settings.name(),
                 "ignoring drain signals from {} that answer no query of this node", answer.sender
@@ -136,9 +216,13 @@ impl Forwarding {
         }
     }
 
-    /// Records the predecessor's answer that it drains, or is still examining its connections. Segments are dropped for
-    /// no longer than they would be forwarded without any answer.
-    pub(super) fn confirm(&mut self, now: Instant, answer: Signal, out: &mut Vec<DrainEffect>) {
+    /// Records the predecessor's answer. Segments are dropped for no longer than they would be forwarded without any.
+    pub(super) fn record_answer(&mut self, now: Instant, answer: Signal, out: &mut Vec<DrainEffect>) {
+        self.end_silence(now, out);
+        if let Some(since) = self.unheard_since.take() {
+            self.record_hiccup(now, since, HiccupCause::LostAdverts, out);
+        }
+
         self.is_answered = true;
         if answer.kind == SignalKind::Draining && std::mem::take(&mut self.needs_confirmation) {
             out.push(self.settings.action(DrainAction::ConfirmForwarding));
@@ -152,6 +236,9 @@ impl Forwarding {
     }
 
     fn timeout_at(&self) -> Option<Instant> {
+        if let Some(last_advert) = self.to.silent_since {
+            return Some(last_advert + SILENCE_TIMEOUT);
+        }
         let confirmed_at = self.queries.iter().map(|queries| queries.confirmed_at).min()?;
         self.has_rules.then_some(confirmed_at + ANSWER_TIMEOUT)
     }
@@ -167,6 +254,8 @@ impl Forwarding {
             Some("the time is up")
         } else if self.timeout_at().is_none_or(|at| now < at) {
             None
+        } else if self.awaits_silent_master() {
+            Some("the previous master has not returned")
         } else if self.is_answered {
             Some("the previous master does not confirm a drain")
         } else {
@@ -188,6 +277,7 @@ impl Forwarding {
     }
 
     pub(super) fn status(&self) -> DrainStatus {
-        DrainStatus::Forwarding { until: self.until, predecessor: self.to.address }
+        let until = self.to.silent_since.map_or(self.until, |since| self.until.min(since + SILENCE_TIMEOUT));
+        DrainStatus::Forwarding { until, predecessor: self.to.address }
     }
 }

@@ -114,17 +114,23 @@ impl Masters {
     ) -> Option<OutgoingSignal> {
         let master = self.entry(own.interface(), advert.source);
         master.is_reply_current &= !advert.is_new;
+        if advert.is_new && advert.uses_vmac {
+            // Only its last advert as MASTER has shown the address, which may have changed since.
+            master.replied_from = master.advertised_mac().or(master.replied_from);
+            master.sender = None;
+        }
         if master.is_known() || master.next_request_at.is_some_and(|at| now < at) {
             return None;
         }
 
-        let is_first = master.next_request_at.replace(now + REQUEST_INTERVAL).is_none();
+        let is_first = master.next_request_at.replace(now).is_none();
         let to = match master.sender {
             Some(sender) => sender.mac,
             // The captured copy of the advert is about to be read.
             None if is_first && !advert.uses_vmac => return None,
             None => advert.virtual_mac,
         };
+        master.next_request_at = Some(now + REQUEST_INTERVAL);
         // Other hosts do not know the lower bits of the clock.
         let cookie = *master.cookie.insert(now.as_nanos() as u32);
         Some(own.signal(to, cookie, SignalKind::AddressRequest))

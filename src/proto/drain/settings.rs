@@ -69,7 +69,7 @@ impl DrainSettings {
         self.has_reset_connections
     }
 
-    pub(super) fn master_down_interval(&self) -> Duration {
+    pub(crate) fn master_down_interval(&self) -> Duration {
         self.master_down_interval
     }
 

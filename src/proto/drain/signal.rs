@@ -62,6 +62,10 @@ pub enum SignalKind {
     AddressRequest,
     /// The answer to [`Self::AddressRequest`], which is sent from that MAC address.
     AddressReply,
+    /// A backup asks its silent master whether it drains. Unlike a query, this does not show that it will take over.
+    Inquiry,
+    /// A master's answer to a query: it forwards nothing to the sender, because it has received no advert of that node.
+    AdvertMissing,
 }
 
 /// A signal with its destination.
@@ -74,7 +78,7 @@ pub struct OutgoingSignal {
 
 impl SignalKind {
     /// The kinds in the order of their numbers. A signal with a later number is ignored.
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 10] = [
         Self::Query { has_egress_hook: true },
         Self::Query { has_egress_hook: false },
         Self::CannotForward,
@@ -83,6 +87,8 @@ impl SignalKind {
         Self::Examining,
         Self::AddressRequest,
         Self::AddressReply,
+        Self::Inquiry,
+        Self::AdvertMissing,
     ];
 
     fn number(self) -> u8 {
@@ -95,6 +101,8 @@ impl SignalKind {
             Self::Examining => 5,
             Self::AddressRequest => 6,
             Self::AddressReply => 7,
+            Self::Inquiry => 8,
+            Self::AdvertMissing => 9,
         }
     }
 }

@@ -48,6 +48,11 @@ impl DrainWarning {
             Self::BridgedNat(_) | Self::NoLongerForwarded | Self::DeadRoute { .. } | Self::Filtered(_)
         )
     }
+
+    /// Whether the cause may be a link that is down, and may be gone when the link or the VIPs return.
+    pub(super) fn concerns_routes(self) -> bool {
+        matches!(self, Self::NotDelivered(_) | Self::InterfaceDown | Self::NoRoute(_))
+    }
 }
 
 impl fmt::Display for DrainWarning {

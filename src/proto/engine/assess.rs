@@ -10,7 +10,7 @@ use vrrpd_model::units::{IfIndex, IfName, Priority, Weight, is_link_local};
 
 use super::index::Index;
 use super::tracking::{Tracking, Tracks};
-use crate::track::{Effect, Interfaces, Link, ScriptState, effect_of_file};
+use crate::track::{Effect, Interfaces, Link, ScriptMonitor, ScriptState, effect_of_file};
 use crate::vrrp::{
     AdminState, Announcement, Fault, HeldResources, InstanceConditions, InterfaceAddress, InterfaceRoute,
     Path, ReleasePath, Routing,
@@ -79,6 +79,14 @@ pub(super) struct HostView<'a> {
     pub(super) has_lost_source: bool,
     /// Whether a network manager has just removed the configured source address, and is expected to add it again.
     pub(super) is_source_returning: bool,
+}
+
+impl<'a> HostView<'a> {
+    /// Returns the `vrrp_script` with this name, if the instance tracks it.
+    pub(super) fn check(&self, name: &str) -> Option<&'a ScriptMonitor> {
+        let script = self.tracks.scripts.iter().find(|script| script.name == name)?;
+        Some(self.tracking.check(script.key))
+    }
 }
 
 /// Returns an instance's priority, faults and advert interface, before its sync group, `vrrp_takeover` block
@@ -420,6 +428,7 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
 
     Some(Path {
         interface: own.map(|link| link.index),
+        vmac_parent: vmac_parent(settings, interfaces),
         source,
         addresses,
         routing,
@@ -428,6 +437,13 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
         extra_announcements: extra_announcements(settings, interfaces),
         own_announcement: source_announcement(settings, source, own, interfaces),
     })
+}
+
+fn vmac_parent(settings: &VrrpInstance, interfaces: &Interfaces) -> Option<IfIndex> {
+    if !settings.has_vmac() {
+        return None;
+    }
+    Some(interfaces.by_name(settings.interface.as_ref()?)?.index)
 }
 
 fn announcements<'a>(vips: impl Iterator<Item = (&'a VirtualAddress, &'a Link)>) -> Arc<[Announcement]> {

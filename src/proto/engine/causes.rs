@@ -114,8 +114,8 @@ impl Causes {
                 "the services are running again".into()
             }
             Reason::Stalled => {
-                let seconds = of.instance.election().stall_length().as_secs_f64();
-                format!("this host or vrrpd was paused, and sent no advert for {seconds:.1} s").into()
+                let pause = of.instance.election().last_pause();
+                pause.map(|pause| pause.hiccup().to_string().into()).unwrap_or_default()
             }
             Reason::Services => describe_service_stop(of),
             Reason::Lease => match of.takeover.and_then(TakeoverEntry::etcd_error) {
@@ -225,7 +225,7 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
 /// Describes a fault with the details that only the current state of the host has.
 fn describe_failure(fault: &Fault, host: &HostView<'_>) -> Redacted {
     let described = match fault {
-        Fault::Script(name) | Fault::Probes(name) => match find_check(name, host) {
+        Fault::Script(name) | Fault::Probes(name) => match host.check(name) {
             Some(check) => return describe_check(name, check),
             None => None,
         },
@@ -251,7 +251,8 @@ fn describe_check(name: &str, check: &ScriptMonitor) -> Redacted {
 /// Describes the end of a fault. A reload can also end one, by removing the tracked object.
 fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> Redacted {
     let described = match fault {
-        Fault::Script(name) | Fault::Probes(name) => find_check(name, host)
+        Fault::Script(name) | Fault::Probes(name) => host
+            .check(name)
             .filter(|check| check.state() == ScriptState::Up)
             .map(|_| format!("check {name} passes again")),
         Fault::InterfaceDown(name) | Fault::InterfaceMissing(name) => host
@@ -267,11 +268,6 @@ fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> Redacted {
         _ => None,
     };
     described.unwrap_or_else(|| format!("cleared: {fault}")).into()
-}
-
-fn find_check<'a>(name: &str, host: &HostView<'a>) -> Option<&'a ScriptMonitor> {
-    let script = host.tracks.scripts.iter().find(|script| script.name == name)?;
-    Some(host.tracking.check(script.key))
 }
 
 fn describe_file(name: &str, host: &HostView<'_>) -> Option<String> {

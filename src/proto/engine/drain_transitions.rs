@@ -9,11 +9,12 @@ use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 use super::environment::Environment;
 use super::instances::Instances;
 use crate::drain::{
-    Departure, DrainEffect, DrainSettings, DrainTarget, Drains, Endpoint, HeardAdvert, Signal, Tenure,
+    Condition, Departure, DrainEffect, DrainSettings, DrainTarget, Drains, Endpoint, Health, HeardAdvert,
+    Signal, SignalKind, Succession, Tenure,
 };
 use crate::packet::Datagram;
 use crate::track::{Interfaces, Link};
-use crate::vrrp::{self, Election, Handover, Instance, InstanceId, Reason};
+use crate::vrrp::{self, Election, Handover, Instance, InstanceId, Peer, Predecessor, Reason};
 
 /// How long after the end of the longest skew time the first advert of a busy successor may arrive.
 const SUCCESSOR_DELAY: Duration = Duration::from_millis(250);
@@ -23,21 +24,20 @@ const SUCCESSOR_DELAY: Duration = Duration::from_millis(250);
 pub(super) struct DrainTransition {
     id: InstanceId,
     tenure: Option<Tenure>,
-    predecessor: Option<IpAddr>,
+    predecessor: Option<Predecessor>,
 }
 
 /// What the members of a sync group have in common when they leave MASTER. A single instance is its own unit.
 #[derive(Clone, Copy, Default)]
 pub(super) struct UnitHealth {
-    /// Whether a tracked object lowers the priority of any member.
-    is_degraded: bool,
+    condition: Condition,
     /// A successor takes over all members together, after the longest of their skew times.
     handover_time: Duration,
 }
 
 impl UnitHealth {
-    pub(super) fn add(&mut self, member: &Election, has_penalty: bool) {
-        self.is_degraded |= has_penalty;
+    pub(super) fn add(&mut self, member: &Election, has_penalty: bool, health: Health) {
+        self.condition.add_member(has_penalty, health);
         self.handover_time = self.handover_time.max(member.handover_time());
     }
 
@@ -71,6 +71,19 @@ impl DrainTransition {
         drains.prepare_takeover(&drain_settings(self.id, instance, cx)?, at)
     }
 
+    /// Handles an event in which the instance has noticed a pause. A master's announcements must follow these actions.
+    pub(super) fn finish_pause(
+        self,
+        instance: &Instance,
+        drains: &mut Drains,
+        cx: &Environment<'_>,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if self.tenure.is_some() {
+            suspect_rival(self.id, instance, drains, cx, out);
+        }
+    }
+
     /// Handles the state that the event has left, before the instance's `actions` are forwarded. Returns the actions
     /// that must follow those.
     pub(super) fn finish(
@@ -96,13 +109,17 @@ impl DrainTransition {
         };
 
         let has_resigned = actions.iter().any(vrrp::Action::is_release);
-        match tenure.departure(election, has_resigned, unit.is_degraded) {
-            Departure::Drain => drains.drain(cx.now, settings, None, out),
+        let succession = match tenure.departure(election, has_resigned, unit.condition) {
+            Departure::Drain => Succession::Complete,
             Departure::DrainIfSucceeded { has_waited } => {
-                drains.drain(cx.now, settings, Some(unit.successor_timeout(has_waited)), out)
+                Succession::Within(unit.successor_timeout(has_waited))
             }
-            Departure::Reset => drains.reset(&settings, out),
-        }
+            Departure::Grace(health) => {
+                Succession::AfterFailure { health, has_successor: election.follows_a_master() }
+            }
+            Departure::Reset => return drains.reset(&settings, out),
+        };
+        drains.drain(cx.now, settings, succession, out)
     }
 }
 
@@ -133,7 +150,8 @@ pub(super) fn is_locating(
     interfaces: &Interfaces,
     drains: &Drains,
 ) -> bool {
-    drain_link(instance, interfaces).is_some_and(|link| !drains.knows_master(link.index, source))
+    drain_link(instance, interfaces)
+        .is_some_and(|link| !drains.forwardings().knows_master(link.index, source))
 }
 
 /// Lets an instance learn the MAC address of the sender of an advert, before it handles that advert.
@@ -148,7 +166,7 @@ pub(super) fn locate_master(
     let Some(link) = drain_link(instance, cx.host.interfaces()) else { return };
     let Some(own) = Endpoint::new(instance.election(), link) else { return };
     let is_new = !instance.hears(cx.now, datagram.source);
-    let is_known = !is_new && drains.knows_master(link.index, datagram.source);
+    let is_known = !is_new && drains.forwardings().knows_master(link.index, datagram.source);
     if is_known || instance.inspect_advert(cx.now, datagram).is_none() {
         return;
     }
@@ -162,9 +180,9 @@ pub(super) fn locate_master(
         source: datagram.source,
         is_new,
         virtual_mac: own_vmac.unwrap_or(OwnInterface::virtual_mac(settings.family, settings.vrid)),
-        uses_vmac: own_vmac.is_some(),
+        uses_vmac: own_vmac.is_some() && !settings.xmit_base,
     };
-    drains.locate_master(cx.now, id, own, advert, out);
+    drains.forwardings_mut().locate_master(cx.now, id, own, advert, out);
 }
 
 /// Passes an advert to the drain of its instance, whose election may have stopped.
@@ -183,6 +201,71 @@ pub(super) fn receive_advert(
             DrainSettings::master_down_interval_of(instance.election(), advert.interval);
         drains.record_master(now, id, master_down_interval);
     }
+}
+
+/// Passes an advert to the forwarding of a master, before the election answers it and announces the VIPs. Returns whether
+/// it is the first advert of a rival that will yield.
+pub(super) fn receive_rival_advert(
+    id: InstanceId,
+    instance: &Instance,
+    datagram: &Datagram<'_>,
+    drains: &mut Drains,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) -> bool {
+    let (election, address) = (instance.election(), datagram.source);
+    if !is_staying_master(election) || election.source() == Some(address) {
+        return false;
+    }
+    let Some(settings) = drain_settings(id, instance, cx) else { return false };
+    let Some(advert) = instance.inspect_advert(cx.now, datagram) else { return false };
+    let WirePriority::Is(priority) = advert.priority else { return false };
+
+    let forwardings = drains.forwardings_mut();
+    forwardings.record_other_master(cx.now, id, address, out);
+    election.defeats(cx.now, Peer { address, priority })
+        && forwardings.record_defeated_rival(cx.now, settings, address, out)
+}
+
+/// Prepares a master for the return of clients that may have connected to another node.
+pub(super) fn suspect_rival(
+    id: InstanceId,
+    instance: &Instance,
+    drains: &mut Drains,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) {
+    if is_staying_master(instance.election())
+        && let Some(settings) = drain_settings(id, instance, cx)
+    {
+        drains.forwardings_mut().suspect_rival(cx.now, settings, out);
+    }
+}
+
+/// Handles an advert that the kernel has refused to send.
+pub(super) fn record_unsent_advert(
+    id: InstanceId,
+    instance: &Instance,
+    drains: &mut Drains,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) {
+    if is_staying_master(instance.election())
+        && let Some(settings) = drain_settings(id, instance, cx)
+    {
+        drains.forwardings_mut().record_lost_adverts(cx.now, settings, cx.now, out);
+    }
+}
+
+/// Whether a master must send no probe for its VIPs. A probe would draw the clients to a silent predecessor, which would
+/// reset this node's connections: the kernel of a paused one answers from the virtual MAC address, and one whose clock had
+/// stopped announces the VIPs.
+pub(super) fn must_not_probe(id: InstanceId, instance: &Instance, drains: &Drains) -> bool {
+    instance.is_master() && drains.forwardings().awaits_silent_master(id)
+}
+
+fn is_staying_master(election: &Election) -> bool {
+    election.is_master() && !election.is_handing_over()
 }
 
 /// Passes a signal to its instance. A signal for an unknown virtual router gets no answer, because
@@ -207,11 +290,19 @@ pub(super) fn receive_signal(
     let involved = slots.iter().find(|slot| drains.status(instances.id(**slot)).is_some());
     let Some(&slot) = involved.or(slots.first()) else { return };
 
-    let instance = &instances[slot];
+    let (id, instance) = (instances.id(slot), &instances[slot]);
+    if matches!(signal.kind, SignalKind::Query { .. } | SignalKind::Inquiry)
+        && is_staying_master(instance.election())
+        && let Some(settings) = drain_settings(id, instance, cx)
+    {
+        // A backup asks only when it has missed this master's adverts for about that long.
+        let since = cx.now - settings.master_down_interval();
+        drains.forwardings_mut().record_lost_adverts(cx.now, settings, since, out);
+    }
     if let Some(name) = &instance.settings().interface
         && let Some(link) = cx.host.interfaces().by_name(name)
         && let Some(own) = Endpoint::new(instance.election(), link)
     {
-        drains.receive(cx.now, instances.id(slot), own, instance.is_master(), signal, out);
+        drains.receive(cx.now, id, own, instance.is_master(), signal, out);
     }
 }

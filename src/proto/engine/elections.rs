@@ -1,6 +1,7 @@
 //! Passes events to the instances, keeps their sync groups consistent, and forwards their actions.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use super::drain_transitions::{self, DrainTransition, UnitHealth, drain_settings
 use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
+use super::hiccups::Hiccups;
 use super::index::Index;
 use super::instances::{Instances, Recipient, Removed};
 use super::leftover_search::LeftoverSearch;
@@ -28,16 +30,16 @@ use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
 use super::vmac_wait::VmacWait;
-use crate::drain::{DrainEffect, DrainEvent, Drains, SavedDrain};
+use crate::drain::{DrainEffect, DrainEvent, Drains, Health, InstanceEffect, SavedDrain};
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
-    InstanceId, InterfaceAddress, NoticeKind, Peer, Reason, ResumeState, Slot, State, StepDown,
-    SwitchoverRole, fast_handover,
+    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Hiccup, Instance,
+    InstanceConditions, InstanceId, InterfaceAddress, NoticeKind, Peer, Reason, ResumeState, Slot, State,
+    StepDown, SwitchoverRole, fast_handover, parting_advert,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -56,6 +58,7 @@ pub(super) struct Elections {
     causes: Causes,
     vmac_wait: VmacWait,
     drains: Drains,
+    hiccups: Hiccups,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -96,6 +99,10 @@ impl Elections {
         &self.drains
     }
 
+    pub(super) fn hiccups(&self) -> &Hiccups {
+        &self.hiccups
+    }
+
     pub(super) fn masters(&self) -> Vec<Slot> {
         self.instances.slots().filter(|slot| self.instances[*slot].is_master()).collect()
     }
@@ -121,6 +128,7 @@ impl Elections {
         let instance = &mut self.instances[slot];
         let before = (instance.state(), instance.election().reported_state());
         let was_handing_over = instance.election().is_handing_over();
+        let earlier_pause = instance.election().last_pause();
         let drain = DrainTransition::begin(cx.now, id, instance);
         act(instance, &mut self.instance_actions);
         let after = (instance.state(), instance.election().reported_state());
@@ -157,6 +165,14 @@ impl Elections {
         }
         cx.operator.commands_mut().touch(id);
 
+        if let Some(pause) = self.instances[slot].election().last_pause()
+            && earlier_pause != Some(pause)
+        {
+            self.handle_pause(slot, pause.hiccup(), drain, cx);
+        }
+        if drain_transitions::must_not_probe(id, &self.instances[slot], &self.drains) {
+            self.instance_actions.retain(|action| !matches!(action, vrrp::Action::Probe(_)));
+        }
         if let Some(drain) = drain
             && let Some(preparation) = drain.preparation(&self.instances[slot], &self.drains, cx)
         {
@@ -166,7 +182,10 @@ impl Elections {
 
         let mut after_vips = Vec::new();
         if let Some(drain) = drain.filter(|_| after.0 != before.0) {
-            let (unit, mut effects) = (self.unit_health(slot), Vec::new());
+            let (unit, mut effects) = (self.unit_health(slot, cx), Vec::new());
+            if before.0 == State::Master {
+                self.watch_failure(slot, cx.now);
+            }
             let instance = &self.instances[slot];
             after_vips =
                 drain.finish(instance, &self.instance_actions, unit, &mut self.drains, cx, &mut effects);
@@ -177,11 +196,11 @@ impl Elections {
         self.instances.reschedule(slot);
     }
 
-    fn unit_health(&self, slot: Slot) -> UnitHealth {
+    fn unit_health(&self, slot: Slot, cx: &Environment<'_>) -> UnitHealth {
         let mut health = UnitHealth::default();
         for member in self.groups.unit(slot) {
             let has_penalty = self.impairments.penalties(self.instances.id(member)).next().is_some();
-            health.add(self.instances[member].election(), has_penalty);
+            health.add(self.instances[member].election(), has_penalty, self.own_health(member, cx));
         }
         health
     }
@@ -268,11 +287,17 @@ impl Elections {
         }
         let election = self.instances[slot].election();
         let has_left = was_master && election.state() == State::Backup;
+        let has_lost_election = has_left && election.follows_a_master();
         // A member that a reload added runs its own election, and may find a master while its group is MASTER.
         if has_left || (election.follows_a_master() && self.groups.has_master(slot, &self.instances)) {
             for sibling in self.groups.siblings(slot) {
                 if self.instances[sibling].is_master() {
-                    self.run_election(sibling, cx, |election, now, out| election.step_down(now, how, out));
+                    self.run_election(sibling, cx, |election, now, out| {
+                        if has_lost_election {
+                            parting_advert::send(election, now, None, out);
+                        }
+                        election.step_down(now, how, out);
+                    });
                 }
             }
             self.notify_group(slot, cx.out);
@@ -313,6 +338,7 @@ impl Elections {
     /// Handles all expired timers of an instance.
     fn run_instance_timer(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let now = cx.now;
+        self.inquire_if_due(slot, cx);
         let election = self.instances[slot].election();
         if election.is_due_to_claim(now) && !election.waits_for_lease() {
             self.handle_master_down(slot, cx);
@@ -356,6 +382,9 @@ impl Elections {
     pub(super) fn probe_for_leftover(&mut self, cx: &mut Environment<'_>) {
         let now = cx.now;
         let Some(slot) = self.leftover_search.take_turn(now, &self.instances) else { return };
+        if drain_transitions::must_not_probe(self.instances.id(slot), &self.instances[slot], &self.drains) {
+            return;
+        }
         let candidate = self.instances[slot].take_leftover_candidate();
         if self.instances[slot].leftover_probes_sent().is_none() {
             self.leftover_search.end(self.instances.id(slot));
@@ -456,23 +485,32 @@ impl Elections {
             self.is_timer_only = false;
         }
         drain_transitions::locate_master(id, instance, datagram, &mut self.drains, cx, &mut effects);
+        if drain_transitions::receive_rival_advert(id, instance, datagram, &mut self.drains, cx, &mut effects)
+        {
+            // The whole sync group announces its VIPs now, before the rival's other adverts have arrived.
+            for sibling in self.groups.siblings(slot) {
+                let (id, instance) = (self.instances.id(sibling), &self.instances[sibling]);
+                drain_transitions::suspect_rival(id, instance, &mut self.drains, cx, &mut effects);
+            }
+        }
         self.is_timer_only &= effects.is_empty();
         self.apply_drain_effects(effects, cx);
     }
 
     pub(super) fn handle_drain_event(&mut self, event: DrainEvent, cx: &mut Environment<'_>) {
         let mut effects = Vec::new();
-        if let DrainEvent::Signal(interface, signal) = event {
-            drain_transitions::receive_signal(
-                interface,
-                signal,
-                &self.instances,
-                &mut self.drains,
-                cx,
-                &mut effects,
-            );
-        } else {
-            self.drains.handle(cx.now, event, &mut effects);
+        let Self { instances, drains, .. } = self;
+        match event {
+            DrainEvent::Signal(interface, signal) => {
+                drain_transitions::receive_signal(interface, signal, instances, drains, cx, &mut effects);
+            }
+            DrainEvent::AdvertsUnsent(ids) => {
+                for slot in instances.slots_of(&ids) {
+                    let (id, instance) = (instances.id(slot), &instances[slot]);
+                    drain_transitions::record_unsent_advert(id, instance, drains, cx, &mut effects);
+                }
+            }
+            event => drains.handle(cx.now, event, &mut effects),
         }
         self.apply_drain_effects(effects, cx);
     }
@@ -483,27 +521,41 @@ impl Elections {
         self.apply_drain_effects(effects, cx);
     }
 
-    /// A change of state has neither announcements nor notifications among its effects, so the instance's own actions
-    /// may still be buffered then.
+    /// A change of state has no [`InstanceEffect`], so the instance's own actions may still be buffered then.
     fn apply_drain_effects(&mut self, effects: Vec<DrainEffect>, cx: &mut Environment<'_>) {
-        // Finding instances by ID visits all of them, so it is done once for each kind of effect.
-        let (mut announcing, mut notifying) = (Vec::new(), Vec::new());
+        let mut by_instance: BTreeMap<InstanceId, Vec<InstanceEffect>> = BTreeMap::new();
         for effect in effects {
             match effect {
                 DrainEffect::Perform(id, action) => cx.out.push(Action::Drain(id, action)),
                 DrainEffect::Count(targets) => cx.out.push(Action::CountConnections(targets)),
-                DrainEffect::Announce(id) => announcing.push(id),
-                DrainEffect::Notify(id) => notifying.push(id),
+                DrainEffect::Record(id, hiccup) => self.hiccups.record(id, hiccup),
+                DrainEffect::Instance(id, effect) => by_instance.entry(id).or_default().push(effect),
             }
         }
 
-        for slot in self.instances.slots_of(&announcing) {
-            self.instances[slot].announce_after_drain(cx.now, &mut self.instance_actions);
-            self.forward_actions(self.instances.id(slot), cx);
+        // Finding instances by ID visits all of them, so it is done once.
+        let ids: Vec<InstanceId> = by_instance.keys().copied().collect();
+        for slot in self.instances.slots_of(&ids) {
+            for effect in by_instance.remove(&self.instances.id(slot)).unwrap_or_default() {
+                self.apply_instance_effect(slot, effect, cx);
+            }
         }
-        for slot in self.instances.slots_of(&notifying) {
-            self.instances[slot].notify_drain(&mut self.instance_actions);
-            self.forward_actions(self.instances.id(slot), cx);
+    }
+
+    fn apply_instance_effect(&mut self, slot: Slot, effect: InstanceEffect, cx: &mut Environment<'_>) {
+        let (now, instance, actions) = (cx.now, &mut self.instances[slot], &mut self.instance_actions);
+        match effect {
+            InstanceEffect::Announce => instance.announce_after_drain(now, actions),
+            InstanceEffect::Notify => instance.notify_drain(actions),
+            InstanceEffect::RepeatPartingAdvert => {
+                instance
+                    .run_election(now, actions, |election, out| parting_advert::repeat(election, now, out));
+            }
+            InstanceEffect::RulesSettled => self.end_wait_for_rules(slot),
+        }
+
+        self.forward_actions(self.instances.id(slot), cx);
+        if effect == InstanceEffect::Notify {
             self.groups.notify_drain(slot, cx.out);
         }
     }
@@ -790,6 +842,79 @@ impl Elections {
     }
 }
 
+/// Hiccups: failures from which a master recovers within seconds.
+impl Elections {
+    fn handle_pause(
+        &mut self,
+        slot: Slot,
+        pause: Hiccup,
+        drain: Option<DrainTransition>,
+        cx: &mut Environment<'_>,
+    ) {
+        self.hiccups.record(self.instances.id(slot), pause);
+        if let Some(drain) = drain {
+            let mut effects = Vec::new();
+            drain.finish_pause(&self.instances[slot], &mut self.drains, cx, &mut effects);
+            self.is_timer_only = false;
+            self.apply_drain_effects(effects, cx);
+            self.end_wait_for_rules(slot);
+        }
+    }
+
+    /// Lets a master advertise after a pause, unless its rules are still being installed.
+    fn end_wait_for_rules(&mut self, slot: Slot) {
+        if !self.drains.forwardings().awaits_rules(self.instances.id(slot)) {
+            self.instances[slot].election_mut().end_wait_for_rules();
+            self.instances.reschedule(slot);
+        }
+    }
+
+    /// Begins to watch whether the failure, if any, that has made an instance leave MASTER is a hiccup.
+    fn watch_failure(&mut self, slot: Slot, now: Instant) {
+        let election = self.instances[slot].election();
+        let may_have_failed =
+            matches!(election.reason(), Reason::Fault | Reason::HigherPriority(..) | Reason::Group);
+        if !may_have_failed {
+            return;
+        }
+        let members = self.groups.unit(slot).into_iter();
+        let failures =
+            members.filter_map(|member| self.impairments.possible_hiccup(self.instances.id(member)));
+        if let Some((since, cause)) = failures.max_by_key(|(since, _)| *since) {
+            self.hiccups.begin_failure(now, self.instances.id(slot), since, cause);
+        }
+    }
+
+    /// Passes the health of the instances that have failed to their drains. A run of a check can change it without
+    /// changing a fault or a priority, so this follows every event.
+    pub(super) fn review_failures(&mut self, cx: &mut Environment<'_>) {
+        let ids: Vec<InstanceId> = self.drains.depending_on_health().chain(self.hiccups.failing()).collect();
+        let mut effects = Vec::new();
+        for slot in self.instances.slots_of(&ids) {
+            let members = self.groups.unit(slot).into_iter();
+            let health = members.map(|member| self.own_health(member, cx)).max().unwrap_or_default();
+            self.drains.record_health(cx.now, self.instances.id(slot), health, &mut effects);
+            self.hiccups.record_health(cx.now, self.instances.id(slot), health);
+        }
+        self.apply_drain_effects(effects, cx);
+    }
+
+    fn own_health(&self, slot: Slot, cx: &Environment<'_>) -> Health {
+        let host = self.assessor(cx).host_view(slot);
+        self.impairments.health(self.instances.id(slot), &cx.model.role_checks, &host)
+    }
+
+    fn inquire_if_due(&mut self, slot: Slot, cx: &mut Environment<'_>) {
+        if let Some(master) = self.instances[slot].election_mut().take_due_inquiry(cx.now)
+            && let Some(settings) = drain_settings(self.instances.id(slot), &self.instances[slot], cx)
+        {
+            let mut effects = Vec::new();
+            self.drains.forwardings_mut().inquire(cx.now, &settings, master, &mut effects);
+            self.apply_drain_effects(effects, cx);
+        }
+    }
+}
+
 /// `fast_handover` for a whole sync group.
 impl Elections {
     fn is_overlapping(&self, slot: Slot) -> bool {
@@ -892,7 +1017,7 @@ impl Elections {
         let mut effects = Vec::new();
         for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
             if let Some(settings) = drain_settings(id, instance, cx) {
-                self.drains.resume(cx.now, settings, instance.is_master(), saved, &mut effects);
+                self.drains.resume(cx.now, settings, instance.election(), saved, &mut effects);
             }
         }
         self.apply_drain_effects(effects, cx);
@@ -937,6 +1062,7 @@ impl Elections {
                 self.impairments.remove(id);
                 self.leftover_search.end(id);
                 self.causes.remove(id);
+                self.hiccups.remove(id);
                 self.instances.release_socket(listen, cx.out);
             }
             ReloadStep::EnsureInterfaces => cx.host.ensure_own_interfaces(cx.now, cx.out),
@@ -1003,7 +1129,7 @@ impl Elections {
         let path = conditions.path.clone();
         self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
         let id = self.instances.id(slot);
-        if self.drains.status(id).is_some() && drain_settings(id, &self.instances[slot], cx).is_none() {
+        if self.drains.involves(id) && drain_settings(id, &self.instances[slot], cx).is_none() {
             let mut effects = Vec::new();
             self.drains.cancel(id, &mut effects);
             self.apply_drain_effects(effects, cx);

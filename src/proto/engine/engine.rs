@@ -175,6 +175,7 @@ impl Engine {
             groups: self.elections.groups(),
             impairments: self.elections.impairments(),
             drains: self.elections.drains(),
+            hiccups: self.elections.hiccups(),
             operator: &self.operator,
             takeovers: &self.takeovers,
             unix_at_zero: self.unix_at_zero,
@@ -357,6 +358,7 @@ impl Engine {
         }
         self.run_coordinator(now, out, |takeovers, cx| takeovers.announce_readiness(cx));
         self.operator.finish_service_commands(now, &self.takeovers);
+        self.with_elections(now, out, Elections::review_failures);
         self.other_deadline = Instant::earliest(&[
             self.host.deadline(),
             self.tracking.deadline(),

@@ -132,7 +132,12 @@ impl Entry {
     #[inline]
     fn deadline(&self) -> Option<Instant> {
         let Self { instance, listen_retry_at, .. } = self;
-        Instant::earliest(&[instance.deadline(), instance.conflict_deadline(), *listen_retry_at])
+        Instant::earliest(&[
+            instance.deadline(),
+            instance.conflict_deadline(),
+            instance.election().inquiry_deadline(),
+            *listen_retry_at,
+        ])
     }
 }
 

@@ -19,6 +19,7 @@ mod event;
 mod foreign_routers;
 mod former_names;
 mod group;
+mod hiccups;
 mod host;
 mod index;
 mod instance_ref;

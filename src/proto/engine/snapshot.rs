@@ -19,7 +19,7 @@ use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Pending;
 use crate::track::{ClientProbeStatus, Interfaces, Quorum, ScriptMonitor};
-use crate::vrrp::{AdminState, Adverts, Conflict, Counters, Fault, Instance, Reason, State};
+use crate::vrrp::{AdminState, Adverts, Conflict, Counters, Fault, Hiccup, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
@@ -112,6 +112,8 @@ pub struct InstanceStatus {
     pub drain: Option<Box<DrainStatus>>,
     /// Why connections break in the last move, although the instance has `drain_connections`.
     pub drain_warning: Option<Box<DrainWarning>>,
+    /// The latest hiccups since this VRRP process started, the oldest first.
+    pub hiccups: Vec<Hiccup>,
 }
 
 impl Deref for InstanceSnapshot {
@@ -163,6 +165,7 @@ impl InstanceStatus {
             client_probe: None,
             drain: None,
             drain_warning: None,
+            hiccups: Vec::new(),
         }
     }
 

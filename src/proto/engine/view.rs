@@ -12,6 +12,7 @@ use super::assess::{Contribution, contributions};
 use super::assessor::Assessor;
 use super::claims;
 use super::group::SyncGroups;
+use super::hiccups::Hiccups;
 use super::host::HostState;
 use super::index::Index;
 use super::instances::Instances;
@@ -53,6 +54,7 @@ pub struct EngineView<'a> {
     pub(super) groups: &'a SyncGroups,
     pub(super) impairments: &'a Impairments,
     pub(super) drains: &'a Drains,
+    pub(super) hiccups: &'a Hiccups,
     pub(super) operator: &'a Operator,
     pub(super) takeovers: &'a Coordinator,
     pub(super) unix_at_zero: Duration,
@@ -234,7 +236,7 @@ impl<'a> EngineView<'a> {
         let penalties = self.impairments.penalties(id).cloned().collect();
         let drain = self.drains.status(id).map(Box::new);
         let drain_warning = self.drains.warning(id).map(Box::new);
-        InstanceStatus { penalties, drain, drain_warning, ..status }
+        InstanceStatus { penalties, drain, drain_warning, hiccups: self.hiccups.of(id), ..status }
     }
 
     /// Returns the name and last known state of every service.

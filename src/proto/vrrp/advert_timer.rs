@@ -1,5 +1,6 @@
 //! Decides when a master sends its adverts: periodically, and in answer to other routers.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
@@ -17,11 +18,27 @@ pub(super) struct AdvertTimer {
     /// When the master last responded to a lower-priority or priority 0 advert. A time in the future means
     /// that a response is scheduled.
     answered: Option<Instant>,
+    /// Until when neither a periodic advert nor an answer is sent. An advert is overdue meanwhile.
+    postponed_until: Option<Instant>,
+    /// The master that the instance has preempted at `since`.
+    preempted: Option<IpAddr>,
 }
 
 impl AdvertTimer {
-    pub(super) fn start(last_advert: Instant, interval: Duration) -> Self {
-        Self { since: last_advert, last_advert, next_advert: last_advert + interval, answered: None }
+    pub(super) fn start(last_advert: Instant, interval: Duration, preempted: Option<IpAddr>) -> Self {
+        Self {
+            since: last_advert,
+            last_advert,
+            next_advert: last_advert + interval,
+            answered: None,
+            postponed_until: None,
+            preempted,
+        }
+    }
+
+    /// Whether the instance has preempted `address` less than `time` ago.
+    pub(super) fn has_just_preempted(&self, now: Instant, address: IpAddr, time: Duration) -> bool {
+        self.preempted == Some(address) && now < self.since + time
     }
 
     pub(super) fn since(&self) -> Instant {
@@ -33,11 +50,20 @@ impl AdvertTimer {
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        self.next_advert
+        self.postponed_until.map_or(self.next_advert, |until| until.max(self.next_advert))
     }
 
     pub(super) fn set_deadline(&mut self, at: Instant) {
         self.next_advert = at;
+    }
+
+    /// Sends neither a periodic advert nor an answer before `at`.
+    pub(super) fn postpone(&mut self, at: Instant) {
+        self.postponed_until = Some(at);
+    }
+
+    pub(super) fn end_postponement(&mut self) {
+        self.postponed_until = None;
     }
 
     /// Returns the deadline that follows the advert which is due. Periodic adverts count from their planned time, so
@@ -69,12 +95,16 @@ impl AdvertTimer {
         self.last_advert = now;
         self.answered = self.answered.map(|answered| answered.min(now));
         self.next_advert = next;
+        self.postponed_until = None;
     }
 
     /// Returns whether a master may respond now to a lower-priority or priority 0 advert. Responses are at
     /// least `gap` apart, so that a flood does not cause another flood. If it is too early and `by_advert` is
     /// set, one advert is scheduled for the end of the gap.
     pub(super) fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
+        if self.postponed_until.is_some_and(|until| now < until) {
+            return false;
+        }
         match self.answered {
             // The advert that answers this packet is already scheduled.
             Some(answered) if now < answered => false,

@@ -98,6 +98,8 @@ pub struct ReleasePath {
 pub struct Path {
     /// The interface for adverts; `None` for unicast by the routing table.
     pub interface: Option<IfIndex>,
+    /// The parent of the instance's VMAC, if it has one.
+    pub vmac_parent: Option<IfIndex>,
     /// The source address of adverts, which also breaks ties between equal priorities.
     pub source: IpAddr,
     /// The VIPs whose interfaces exist.

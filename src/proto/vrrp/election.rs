@@ -18,18 +18,22 @@ use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::known_master::KnownMaster;
 use super::log_limiter::PacketMessage;
 use super::other_masters::{OtherMaster, OtherMasters};
+use super::parting_advert;
 use super::phase::{LeaseStatus, Phase};
 use super::reason::Reason;
-use super::stall_detector::StallDetector;
+use super::stall_detector::{Pause, StallDetector};
 use super::state::{AdminState, Peer, State};
 use super::switchover_role::SwitchoverRole;
-use super::takeover_cause::TakeoverCause;
+use super::takeover_cause::{Predecessor, TakeoverCause};
 use super::timing::arrival_time;
 use super::wait::{Prerequisite, Wait, Waits};
 use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
+
+/// How long before its takeover a backup with `drain_connections` asks its silent master whether that drains.
+const INQUIRY_LEAD: Duration = Duration::from_millis(100);
 
 /// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
 /// assumed not to use etcd, and the ordinary election decides.
@@ -299,6 +303,7 @@ impl Election {
         }
 
         self.master.accept(peer, interval);
+        self.master.record_advert(from, arrived);
         if let Some(timer) = self.backup_timer_mut() {
             timer.follow_master(arrived, preempt_at);
         }
@@ -312,6 +317,7 @@ impl Election {
         out: &mut dyn Effects,
     ) {
         let (timeout, awaits_lease) = (self.waits().master_down(interval), self.waits_for_lease());
+        self.master.record_advert(peer.address, arrived);
         if let Some(timer) = self.backup_timer_mut() {
             timer.record_lower_master(peer, arrived, interval, timeout, awaits_lease);
         }
@@ -322,10 +328,11 @@ impl Election {
         }
     }
 
-    /// Restarts a backup's timer for a repetition of the last advert, which has `waited` in the socket buffer.
+    /// Restarts a backup's timer for a repetition of the last advert.
     #[inline]
-    pub(super) fn receive_repeated(&mut self, now: Instant, waited: Duration) {
-        let arrived = arrival_time(now, waited, self.master.interval());
+    pub(super) fn receive_repeated(&mut self, now: Instant, datagram: &Datagram<'_>) {
+        let arrived = arrival_time(now, datagram.waited, self.master.interval());
+        self.master.record_advert(datagram.source, arrived);
         if let Some(timer) = self.backup_timer_mut() {
             timer.follow_master(arrived, None);
         }
@@ -369,7 +376,11 @@ impl Election {
         let why = cause.as_ref().map_or("address owner".to_owned(), ToString::to_string);
         self.reason = cause.as_ref().map_or(Reason::Start, TakeoverCause::reason);
 
-        self.enter_master_phase(now);
+        let preempted = match cause.and_then(|cause| cause.predecessor()) {
+            Some(Predecessor::Preempted(address)) => Some(address),
+            _ => None,
+        };
+        self.enter_master_phase(now, preempted);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         if self.is_withheld {
             info!(instance = %self.name, reason = %why, "taking over; starting the services and adding the VIPs");
@@ -386,20 +397,21 @@ impl Election {
     /// Returns `None` unless the instance is a backup.
     fn takeover_cause(&self, now: Instant) -> Option<TakeoverCause> {
         let timer = *self.backup_timer()?;
-        Some(TakeoverCause::new(now, timer, self.waits(), self.master.current(), self.switchover_role))
+        Some(TakeoverCause::new(now, timer, self.waits(), self.master, self.switchover_role))
     }
 }
 
 /// Active, which keepalived and RFC 5798 call Master (§6.4.3).
 impl Election {
-    fn enter_master_phase(&mut self, last_advert: Instant) {
-        self.master.forget();
+    fn enter_master_phase(&mut self, last_advert: Instant, preempted: Option<IpAddr>) {
+        self.master.record_takeover();
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
         }
         self.stalls.restart();
-        self.phase = Phase::Master(AdvertTimer::start(last_advert, self.settings.advert_interval.duration()));
+        let interval = self.settings.advert_interval.duration();
+        self.phase = Phase::Master(AdvertTimer::start(last_advert, interval, preempted));
     }
 
     #[inline]
@@ -427,7 +439,7 @@ impl Election {
 
     /// Ends a master's silence. Another node may have attracted the clients meanwhile, so the VIPs are announced.
     fn resume_advertising(&mut self, now: Instant, out: &mut dyn Effects) {
-        self.enter_master_phase(now);
+        self.enter_master_phase(now, None);
         out.apply(self, Effect::MasterChanged);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         out.apply(self, Effect::AddVips);
@@ -577,8 +589,15 @@ impl Election {
         self.source().is_some_and(|source| peer.address > source)
     }
 
+    /// Whether this master stays MASTER after an advert of `peer`, which must then yield.
+    pub(crate) fn defeats(&self, now: Instant, peer: Peer) -> bool {
+        let yields_to_any = self.is_stalled(now) && self.settings.preemption == Preemption::Never;
+        !yields_to_any && !self.peer_wins(peer)
+    }
+
     /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
     fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
+        parting_advert::send(self, now, Some(peer), out);
         if self.settings.fast_handover {
             return self.begin_handover(Handover::preemption(now, Some(Successor { peer, interval })), out);
         }
@@ -594,6 +613,7 @@ impl Election {
     fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         out.apply(self, Effect::RemoveVips);
         self.master.accept(peer, interval);
+        self.master.record_advert(peer.address, now);
 
         let was_offered = self.handover().is_some_and(Handover::is_offer);
         let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
@@ -619,6 +639,9 @@ impl Election {
     ) {
         if self.conditions.awaited_master.is_some_and(|awaited| !awaited.is_overdue) {
             // A master that is stopping its services is no split brain, and this node has no VIPs to announce.
+            return self.answer_with_advert(now, out);
+        }
+        if parting_advert::is_expected(self, now, peer) {
             return self.answer_with_advert(now, out);
         }
 
@@ -840,7 +863,7 @@ impl Election {
         } else {
             info!(instance = %self.name, "Resuming MASTER STATE of the previous VRRP process");
         }
-        self.enter_master_phase(last_advert);
+        self.enter_master_phase(last_advert, None);
 
         // A new process has no queued adverts that would show another master.
         self.listen_if_stalled(now, self.settings.advert_interval.duration());
@@ -915,9 +938,9 @@ impl Election {
         self.advert_timer().is_some_and(|timer| self.stalls.is_stalled(now, &self.settings, timer))
     }
 
-    /// Returns for how long the instance sent no advert in its last stall.
-    pub fn stall_length(&self) -> Duration {
-        self.stalls.last_length()
+    /// Returns the last time in which the instance, as MASTER, missed so many adverts that a peer may have taken over.
+    pub(crate) fn last_pause(&self) -> Option<Pause> {
+        self.stalls.last_pause()
     }
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
@@ -933,14 +956,14 @@ impl Election {
         let peer = Peer { address: from, priority };
         self.lease.set_doubted(true);
 
-        let loses = self.settings.preemption == Preemption::Never || self.peer_wins(peer);
-        if !loses {
+        if self.defeats(now, peer) {
             self.advertise_if_due(now, out);
             if self.is_advertising() {
                 self.answer_lower_priority(now, peer, advert.interval, out);
             }
         } else if !self.stays_by_lease(now, peer, advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
+            parting_advert::send(self, now, Some(peer), out);
             self.yield_to(now, peer, advert.interval, out);
         }
     }
@@ -1069,6 +1092,49 @@ impl Election {
         if !self.conditions.may_be_master() && self.has_timer_expired(now) {
             self.master.forget();
         }
+    }
+}
+
+/// What `drain_connections` needs around an election. See also [`parting_advert`].
+impl Election {
+    /// Sends one advert through the parent of the instance's VMAC, if it has one.
+    pub(super) fn send_bypassing_vmac(&mut self, now: Instant, priority: Priority, out: &mut dyn Effects) {
+        let usual = self.conditions.path.clone();
+        if let Some(path) = &mut self.conditions.path {
+            path.interface = path.vmac_parent.or(path.interface);
+        }
+        self.send(now, WirePriority::Is(priority), out);
+        self.conditions.path = usual;
+    }
+
+    /// Whether this master has preempted `address` less than an advert interval ago.
+    pub(super) fn has_just_preempted(&self, now: Instant, address: IpAddr) -> bool {
+        let interval = self.settings.advert_interval.duration();
+        self.advert_timer().is_some_and(|timer| timer.has_just_preempted(now, address, interval))
+    }
+
+    /// Lets a master advertise that has been waiting for its rules after a pause.
+    pub(crate) fn end_wait_for_rules(&mut self) {
+        if let Phase::Master(timer) = &mut self.phase {
+            timer.end_postponement();
+        }
+    }
+
+    /// Returns when to call [`Self::take_due_inquiry`].
+    #[inline]
+    pub(crate) fn inquiry_deadline(&self) -> Option<Instant> {
+        self.settings.drain_connections?;
+        let timer = self.backup_timer()?;
+        if timer.wait() != Wait::MasterDown || !self.conditions.may_be_master() {
+            return None;
+        }
+        let lead = INQUIRY_LEAD.min(self.master.interval().duration() / 2);
+        Some(self.master.overdue_at()?.max(timer.expiry(self.waits()) - lead))
+    }
+
+    /// Returns the address of a silent master from which this backup is about to take over, once for each silence.
+    pub(crate) fn take_due_inquiry(&mut self, now: Instant) -> Option<IpAddr> {
+        if self.inquiry_deadline()? <= now { self.master.take_inquiry() } else { None }
     }
 }
 
@@ -1422,14 +1488,15 @@ impl Election {
         self.master().or_else(|| self.preempted_master())
     }
 
-    /// Returns the router from which a backup would take over now, if that has resigned or is still advertising.
-    pub fn predecessor(&self, now: Instant) -> Option<IpAddr> {
+    /// Returns the router from which a backup would take over now.
+    pub fn predecessor(&self, now: Instant) -> Option<Predecessor> {
         self.takeover_cause(now)?.predecessor()
     }
 
-    /// Returns when a backup will take over from its [`Self::predecessor`], if that is within two advert intervals.
+    /// Returns when a backup will take over from a predecessor that is alive, if that is within two advert intervals.
     pub fn imminent_takeover(&self, now: Instant) -> Option<Instant> {
-        if self.predecessor(now).is_none() || !self.conditions.may_be_master() || self.is_ready_to_claim() {
+        let is_silent = matches!(self.predecessor(now)?, Predecessor::Silent { .. });
+        if is_silent || !self.conditions.may_be_master() || self.is_ready_to_claim() {
             return None;
         }
         self.deadline().filter(|at| *at <= now + self.master.interval().duration() * 2)

@@ -528,7 +528,7 @@ impl Instance {
             return false;
         }
         self.codec.counters_mut().received += 1;
-        self.election.receive_repeated(now, datagram.waited);
+        self.election.receive_repeated(now, datagram);
         true
     }
 

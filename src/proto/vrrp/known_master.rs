@@ -1,8 +1,11 @@
 //! What an instance knows about the last master that it has accepted.
 
-use vrrpd_model::units::{AdvertInterval, Priority};
+use std::net::IpAddr;
+
+use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 
 use super::state::Peer;
+use super::takeover_cause::Predecessor;
 
 /// The accepted master, and what remains known of it when it is gone.
 #[derive(Clone, Copy, Debug)]
@@ -12,16 +15,58 @@ pub(super) struct KnownMaster {
     last_priority: Option<Priority>,
     /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
     interval: AdvertInterval,
+    /// The last advert since the instance was MASTER, also of a master that it is preempting.
+    last_advert: Option<LastAdvert>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LastAdvert {
+    sender: IpAddr,
+    arrived: Instant,
+    /// Whether the sender has been asked why no other advert has followed.
+    is_inquired: bool,
 }
 
 impl KnownMaster {
     pub(super) fn none(own_interval: AdvertInterval) -> Self {
-        Self { current: None, last_priority: None, interval: own_interval }
+        Self { current: None, last_priority: None, interval: own_interval, last_advert: None }
     }
 
     /// Accepts a peer as master, and adopts its advert interval.
     pub(super) fn accept(&mut self, peer: Peer, interval: AdvertInterval) {
-        *self = Self { current: Some(peer), last_priority: Some(peer.priority), interval };
+        self.current = Some(peer);
+        self.last_priority = Some(peer.priority);
+        self.interval = interval;
+    }
+
+    #[inline]
+    pub(super) fn record_advert(&mut self, sender: IpAddr, arrived: Instant) {
+        self.last_advert = Some(LastAdvert { sender, arrived, is_inquired: false });
+    }
+
+    /// Records that the instance has become MASTER itself.
+    pub(super) fn record_takeover(&mut self) {
+        self.current = None;
+        self.last_advert = None;
+    }
+
+    /// Returns the sender of the last advert as the predecessor in a takeover after silence.
+    pub(super) fn silent(&self) -> Option<Predecessor> {
+        self.last_advert.map(|last| Predecessor::Silent { address: last.sender, last_advert: last.arrived })
+    }
+
+    /// Returns when the sender of the last advert has missed two, unless it has been asked about that.
+    #[inline]
+    pub(super) fn overdue_at(&self) -> Option<Instant> {
+        let last = self.last_advert.filter(|last| !last.is_inquired)?;
+        Some(last.arrived + self.interval.duration() * 2)
+    }
+
+    /// Returns the sender of the last advert, and records that it is being asked.
+    pub(super) fn take_inquiry(&mut self) -> Option<IpAddr> {
+        let last = self.last_advert.as_mut()?;
+        last.is_inquired = true;
+        Some(last.sender)
     }
 
     /// Records that no peer is accepted any longer.

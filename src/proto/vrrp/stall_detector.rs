@@ -7,7 +7,12 @@ use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Instant, master_down};
 
 use super::advert_timer::AdvertTimer;
-use super::timing::stall_threshold;
+use super::hiccup::{Hiccup, HiccupCause};
+use super::timing::{min_peer_timeout, stall_threshold};
+
+/// How long the first advert from a VMAC after a pause waits for the rules of `drain_connections`, which usually take a few
+/// milliseconds. That advert draws the clients of an interim master, whose connections the kernel would otherwise reset.
+const RULES_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The stalls of one instance. Each method takes the timer of its present time as MASTER.
 #[derive(Debug, Default)]
@@ -16,8 +21,20 @@ pub(super) struct StallDetector {
     asleep: Duration,
     /// Whether the master was stalled, and now listens in case a peer has taken over. It sends no adverts meanwhile.
     is_listening: bool,
-    /// For how long the instance sent no advert in its last stall.
-    last_length: Duration,
+    /// The last time in which the master missed so many adverts that a peer may have taken over. Every stall is a pause.
+    last_pause: Option<Pause>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Pause {
+    last_advert: Instant,
+    length: Duration,
+}
+
+impl Pause {
+    pub(crate) fn hiccup(self) -> Hiccup {
+        Hiccup::new(self.last_advert, self.length, HiccupCause::Pause)
+    }
 }
 
 impl StallDetector {
@@ -48,18 +65,28 @@ impl StallDetector {
         settings: &VrrpInstance,
         timer: &mut AdvertTimer,
     ) {
-        if self.is_listening || !self.is_stalled(now, settings, timer) {
+        let pause = Pause { last_advert: timer.last_advert(), length: self.silence(now, timer) };
+        if self.is_listening || pause.length <= min_peer_timeout(settings) {
             return;
         }
 
-        self.last_length = self.silence(now, timer);
-        warn!(
-            instance = %settings.name,
-            silent_ms = self.last_length.as_millis(),
-            "this node was stalled, so another node may have become MASTER"
-        );
-        self.is_listening = true;
-        timer.set_deadline(now + listening_time);
+        let is_new = self.last_pause.is_none_or(|last| last.last_advert != pause.last_advert);
+        if self.is_stalled(now, settings, timer) {
+            warn!(
+                instance = %settings.name,
+                silent_ms = pause.length.as_millis(),
+                "this node was stalled, so another node may have become MASTER"
+            );
+            self.is_listening = true;
+            timer.set_deadline(now + listening_time);
+        } else if !is_new {
+            return;
+        }
+
+        self.last_pause = Some(pause);
+        if is_new && settings.drain_connections.is_some() && settings.has_vmac() {
+            timer.postpone(now + RULES_TIMEOUT);
+        }
     }
 
     /// Implements `timer_expired_backup`. Returns whether the master was stalled for longer than its best peer's master
@@ -81,7 +108,7 @@ impl StallDetector {
             silent_ms = silence.as_millis(),
             "this node was stalled for so long that a peer has taken over; returning to BACKUP"
         );
-        self.last_length = silence;
+        self.last_pause = Some(Pause { last_advert: timer.last_advert(), length: silence });
         true
     }
 
@@ -95,8 +122,8 @@ impl StallDetector {
         self.is_listening
     }
 
-    pub(super) fn last_length(&self) -> Duration {
-        self.last_length
+    pub(super) fn last_pause(&self) -> Option<Pause> {
+        self.last_pause
     }
 
     /// Returns the time since the master's last advert, including any system suspend.

@@ -6,18 +6,35 @@ use std::net::IpAddr;
 use vrrpd_model::units::Instant;
 
 use super::backup_timer::BackupTimer;
+use super::known_master::KnownMaster;
 use super::reason::Reason;
-use super::state::Peer;
 use super::switchover_role::SwitchoverRole;
 use super::wait::{Wait, Waits};
+
+/// The router from which a backup takes over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Predecessor {
+    /// It has sent priority 0.
+    Resigned(IpAddr),
+    /// It is still advertising, with a lower priority.
+    Preempted(IpAddr),
+    /// Its adverts have ceased. It has failed, or has a hiccup.
+    Silent { address: IpAddr, last_advert: Instant },
+}
+
+impl Predecessor {
+    pub fn address(self) -> IpAddr {
+        let (Self::Resigned(address) | Self::Preempted(address) | Self::Silent { address, .. }) = self;
+        address
+    }
+}
 
 /// The circumstances in which a backup would become MASTER at one moment. It is displayed as the reason for the log.
 pub(super) struct TakeoverCause {
     now: Instant,
     timer: BackupTimer,
     has_timer_expired: bool,
-    /// The master that the backup has been accepting.
-    master: Option<Peer>,
+    master: KnownMaster,
     /// Whether a switchover takes the VIPs back.
     is_reclaiming: bool,
 }
@@ -27,7 +44,7 @@ impl TakeoverCause {
         now: Instant,
         timer: BackupTimer,
         waits: Waits<'_>,
-        master: Option<Peer>,
+        master: KnownMaster,
         role: SwitchoverRole,
     ) -> Self {
         let has_timer_expired = timer.expiry(waits) <= now;
@@ -56,15 +73,24 @@ impl TakeoverCause {
         }
     }
 
-    /// Returns the router from which the backup takes over, if that has resigned or is still advertising.
-    pub(super) fn predecessor(&self) -> Option<IpAddr> {
-        let preempted =
-            if self.is_reclaiming { self.master } else { self.timer.advertising_lower_master(self.now) };
-        preempted.map(|peer| peer.address).or(self.timer.released_by())
+    /// Returns `None` if no router has advertised since this node was MASTER.
+    pub(super) fn predecessor(&self) -> Option<Predecessor> {
+        let preempted = if self.is_reclaiming {
+            self.master.current()
+        } else {
+            self.timer.advertising_lower_master(self.now)
+        };
+        if let Some(peer) = preempted {
+            Some(Predecessor::Preempted(peer.address))
+        } else if let Some(address) = self.timer.released_by() {
+            Some(Predecessor::Resigned(address))
+        } else {
+            self.master.silent()
+        }
     }
 
     fn master_address(&self) -> Option<IpAddr> {
-        self.master.map(|master| master.address)
+        self.master.current().map(|master| master.address)
     }
 }
 

@@ -8,7 +8,7 @@ use vrrpd_proto::engine::InstanceId;
 
 use super::host::Port;
 use super::switch::{Station, Switch};
-use super::tcp::{Connection, Rules, SegmentOutcome};
+use super::tcp::{Connection, Refusals, Rules, SegmentOutcome};
 use super::{Host, HostState};
 
 /// Everything that decides where a segment goes.
@@ -23,7 +23,9 @@ pub(super) struct SegmentPath<'a> {
 impl SegmentPath<'_> {
     /// Returns the host that accepts a new connection to `vip`.
     pub(super) fn acceptor(&self, vip: IpAddr) -> Option<usize> {
-        self.receivers().find(|host| self.is_accepted_by(&self.hosts[*host], vip))
+        self.receivers().find(|host| {
+            self.is_accepted_by(&self.hosts[*host], vip) && !self.hosts[*host].tcp.drops_syns(vip)
+        })
     }
 
     pub(super) fn outcome(&self, connection: Connection) -> SegmentOutcome {
@@ -65,7 +67,8 @@ impl SegmentPath<'_> {
             return if is_accepted { self.deliver(host, connection) } else { SegmentOutcome::Lost };
         };
 
-        let has_mac = |host: &&Host| host.links().any(|link| link.up && link.mac == Some(rules.forward_to));
+        let Some(mac) = rules.forward_to else { return SegmentOutcome::Lost };
+        let has_mac = |host: &&Host| host.links().any(|link| link.up && link.mac == Some(mac));
         match self.hosts.iter().find(has_mac) {
             Some(predecessor) => self.deliver(predecessor, connection),
             None => SegmentOutcome::Lost,
@@ -107,15 +110,21 @@ pub(super) fn perform(
     match action {
         DrainAction::Forward { target, to, until, .. } => {
             let until = *until;
-            let rules = Rules { target: target.clone(), forward_to: *to, until: until + clock_lag };
+            let rules = Rules { target: target.clone(), forward_to: Some(*to), until: until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
             return Some(DrainEvent::Forwarding { instance, until, needs_confirmation: false });
+        }
+        DrainAction::Withhold { target, until } => {
+            let rules = Rules { target: target.clone(), forward_to: None, until: *until + clock_lag };
+            hosts[host].tcp.set_rules(instance, Some(rules));
+            return Some(DrainEvent::Forwarding { instance, until: *until, needs_confirmation: false });
         }
         DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
         DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
         DrainAction::Release(target) => hosts[host].tcp.release(target),
-        DrainAction::DropRefusals(target) => {
-            hosts[host].tcp.set_drain_refusals(instance, Some(target.clone()))
+        DrainAction::DropRefusals { target, drops_syns } => {
+            let refusals = Refusals { target: target.clone(), drops_syns: *drops_syns };
+            hosts[host].tcp.set_drain_refusals(instance, Some(refusals));
         }
         DrainAction::StopDroppingRefusals => hosts[host].tcp.set_drain_refusals(instance, None),
         DrainAction::Reset(target) => {

@@ -39,8 +39,16 @@ pub enum SegmentOutcome {
 #[derive(Debug)]
 pub(super) struct Rules {
     pub(super) target: Arc<DrainTarget>,
-    pub(super) forward_to: MacAddr,
+    /// `None` if the segments are dropped.
+    pub(super) forward_to: Option<MacAddr>,
     pub(super) until: Instant,
+}
+
+/// The rules of one instance that keep a draining host from refusing connections.
+#[derive(Debug)]
+pub(super) struct Refusals {
+    pub(super) target: Arc<DrainTarget>,
+    pub(super) drops_syns: bool,
 }
 
 /// The TCP state of one host. All times are on the simulation clock.
@@ -55,7 +63,7 @@ pub(super) struct Tcp {
     /// The VIPs for which `fast_handover` drops the resets that refuse a connection.
     handed_over: BTreeMap<InstanceId, Vec<IpAddr>>,
     /// The VIPs for which a drain drops those resets.
-    drain_refusals: BTreeMap<InstanceId, Arc<DrainTarget>>,
+    drain_refusals: BTreeMap<InstanceId, Refusals>,
 }
 
 impl Tcp {
@@ -90,16 +98,22 @@ impl Tcp {
         self.handed_over.insert(instance, vips);
     }
 
-    pub(super) fn set_drain_refusals(&mut self, instance: InstanceId, target: Option<Arc<DrainTarget>>) {
-        match target {
-            Some(target) => self.drain_refusals.insert(instance, target),
+    pub(super) fn set_drain_refusals(&mut self, instance: InstanceId, refusals: Option<Refusals>) {
+        match refusals {
+            Some(refusals) => self.drain_refusals.insert(instance, refusals),
             None => self.drain_refusals.remove(&instance),
         };
     }
 
     pub(super) fn drops_refusals(&self, vip: IpAddr) -> bool {
         self.handed_over.values().any(|vips| vips.contains(&vip))
-            || self.drain_refusals.values().any(|target| target.vips().contains(&vip))
+            || self.drain_refusals.values().any(|refusals| refusals.target.vips().contains(&vip))
+    }
+
+    pub(super) fn drops_syns(&self, vip: IpAddr) -> bool {
+        self.drain_refusals
+            .values()
+            .any(|refusals| refusals.drops_syns && refusals.target.vips().contains(&vip))
     }
 
     pub(super) fn keep(&mut self, target: &DrainTarget, until: Instant) {
@@ -140,8 +154,13 @@ impl Tcp {
             saved.push(SavedDrain { vip, until, forwards_to: None });
         }
         for Rules { target, forward_to, until } in std::mem::take(&mut self.rules).into_values() {
-            let forwards_to = Some(forward_to);
-            saved.extend(target.vips().iter().map(|&vip| SavedDrain { vip, until, forwards_to }));
+            if forward_to.is_some() {
+                saved.extend(target.vips().iter().map(|&vip| SavedDrain {
+                    vip,
+                    until,
+                    forwards_to: forward_to,
+                }));
+            }
         }
 
         saved.retain(|drain| now < drain.until);

@@ -106,6 +106,9 @@ impl Backlog {
                     was_draining,
                 }));
             }
+            DrainAction::Withhold { target, until } => {
+                push(DrainStep::ChangeRules(RuleChange::Withhold { target, until }));
+            }
             DrainAction::ConfirmForwarding => push(DrainStep::ChangeRules(RuleChange::ConfirmForwarding)),
             DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
             DrainAction::Keep { target, until } => {
@@ -118,8 +121,12 @@ impl Backlog {
                     push(DrainStep::Release(vips.to_vec()));
                 }
             }
-            DrainAction::DropRefusals(target) => push(DrainStep::DropRefusals(target.vips().to_vec())),
-            DrainAction::StopDroppingRefusals => push(DrainStep::DropRefusals(Vec::new())),
+            DrainAction::DropRefusals { target, drops_syns } => {
+                push(DrainStep::DropRefusals { vips: target.vips().to_vec(), drops_syns });
+            }
+            DrainAction::StopDroppingRefusals => {
+                push(DrainStep::DropRefusals { vips: Vec::new(), drops_syns: false });
+            }
             DrainAction::SignalAfterResets(signal) => push(DrainStep::Signal(signal)),
             // These run ahead of the queue.
             DrainAction::Reset(_) | DrainAction::Signal(_) => {}

@@ -39,7 +39,10 @@ pub(super) enum DrainStep {
     },
     Release(Vec<IpAddr>),
     /// Drop the refusals of connections to these VIPs, and no longer those to any others.
-    DropRefusals(Vec<IpAddr>),
+    DropRefusals {
+        vips: Vec<IpAddr>,
+        drops_syns: bool,
+    },
     Signal(OutgoingSignal),
 }
 
@@ -86,7 +89,9 @@ impl DrainExecutor {
     ) -> Option<(FirewallTicket, Duration)> {
         match step {
             DrainStep::ChangeRules(change) => {
-                let is_awaited = matches!(change, RuleChange::Forward { .. }) && self.unsupported.is_none();
+                let sorts_segments =
+                    matches!(change, RuleChange::Forward { .. } | RuleChange::Withhold { .. });
+                let is_awaited = sorts_segments && self.unsupported.is_none();
                 let ticket = firewall.change_drain_rules(instance, change);
                 return is_awaited.then_some((ticket, FORWARDING_TIMEOUT));
             }
@@ -114,9 +119,9 @@ impl DrainExecutor {
                 }
             }
             DrainStep::Signal(signal) => self.send(&signal),
-            DrainStep::DropRefusals(vips) => {
+            DrainStep::DropRefusals { vips, drops_syns } => {
                 let is_awaited = !vips.is_empty();
-                let ticket = firewall.set_drain_refusals(instance, vips);
+                let ticket = firewall.set_drain_refusals(instance, vips, drops_syns);
                 return is_awaited.then_some((ticket, REFUSALS_TIMEOUT));
             }
         }

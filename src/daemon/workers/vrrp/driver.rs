@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use vrrpd_control::AdvertDelays;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::packet::Authentication;
@@ -43,6 +44,8 @@ pub(super) struct Driver {
     actions: Vec<Action>,
     sockets: VrrpSockets,
     send_errors: SendErrors,
+    /// The instances with an advert that could not be sent, as far as their drains have yet to learn of that.
+    unsent: Vec<InstanceId>,
     timer: DeadlineTimer,
     wall_clock: WallClock,
     auto_priority: AutoPriority,
@@ -80,6 +83,7 @@ impl Driver {
             actions: Vec::new(),
             sockets,
             send_errors: SendErrors::new(),
+            unsent: Vec::new(),
             timer: DeadlineTimer::new().context("create a timer")?,
             wall_clock: WallClock::default(),
             due: None,
@@ -224,6 +228,8 @@ impl Driver {
         let event = if let Some(listen) = self.sockets.take_broken() {
             // Before the timers, because an instance that receives nothing would become MASTER.
             Event::ListenFailed(listen)
+        } else if !self.unsent.is_empty() {
+            Event::Drain(DrainEvent::AdvertsUnsent(std::mem::take(&mut self.unsent)))
         } else if self.oversleep >= MIN_OVERSLEEP {
             Event::WokeLate(std::mem::take(&mut self.oversleep))
         } else if let Some(deadline) = self.expired(turn, now) {
@@ -306,6 +312,10 @@ impl Driver {
         }
         if let Err(error) = self.sockets.send(transmission) {
             self.send_errors.record(now, id, transmission, error);
+            // A unicast advert also fails if only its peer is off.
+            if self.engine.model().global.has_drain_connections && transmission.destination.is_multicast() {
+                self.unsent.push(id);
+            }
         }
     }
 

@@ -4,8 +4,9 @@ use rustc_hash::FxHashMap;
 use vrrpd_model::config::RoleChecks;
 use vrrpd_model::units::Instant;
 
-use crate::engine::assess::{Contribution, Tracked};
-use crate::vrrp::{Fault, InstanceId};
+use crate::drain::Health;
+use crate::engine::assess::{Contribution, HostView, Tracked};
+use crate::vrrp::{Fault, HiccupCause, InstanceId};
 
 /// The origin of an instance's fault or priority penalty.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +30,21 @@ pub(super) struct Impairment {
 impl Impairment {
     pub(super) fn is_role_check(&self, roles: &RoleChecks) -> bool {
         matches!(&self.source, Source::Tracked(tracked) if tracked.is_role_check(roles))
+    }
+
+    fn health(&self, roles: &RoleChecks, host: &HostView<'_>) -> Health {
+        match &self.source {
+            _ if self.is_role_check(roles) => Health::Lost,
+            Source::Tracked(Tracked::Script(name)) => {
+                // The latest run counts, however many more `rise` needs.
+                let is_recovering = host.check(name).is_some_and(|check| check.contrary_results() > 0);
+                if is_recovering { Health::Healthy } else { Health::Failing }
+            }
+            // An interface that has been down may need a moment to get its addresses back.
+            Source::Tracked(Tracked::Interface(_)) | Source::Instance(Fault::NoSource) => Health::Failing,
+            Source::Tracked(Tracked::File(_) | Tracked::Process(_) | Tracked::Bfd(_))
+            | Source::Instance(_) => Health::Lost,
+        }
     }
 }
 
@@ -72,6 +88,26 @@ impl Impairments {
             Source::Tracked(tracked) => Some(tracked),
             Source::Instance(_) => None,
         })
+    }
+
+    /// Returns whether an instance could serve its connections.
+    pub(in crate::engine) fn health(
+        &self,
+        id: InstanceId,
+        roles: &RoleChecks,
+        host: &HostView<'_>,
+    ) -> Health {
+        self.of(id).iter().map(|one| one.health(roles, host)).max().unwrap_or_default()
+    }
+
+    /// Returns the newest failure of a check or a link, with its start time.
+    pub(in crate::engine) fn possible_hiccup(&self, id: InstanceId) -> Option<(Instant, HiccupCause)> {
+        let failures = self.of(id).iter().filter_map(|one| match &one.source {
+            Source::Tracked(Tracked::Script(name)) => Some((one.since, HiccupCause::Check(name.clone()))),
+            Source::Tracked(Tracked::Interface(name)) => Some((one.since, HiccupCause::Link(name.clone()))),
+            Source::Tracked(_) | Source::Instance(_) => None,
+        });
+        failures.max_by_key(|(since, _)| *since)
     }
 
     pub(super) fn of(&self, id: InstanceId) -> &[Impairment] {

@@ -48,6 +48,7 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
             routing: Arc::new([]),
             announcements: settings.all_addresses().map(|one| announcement(one.prefix.address())).collect(),
             monitored: Arc::default(),
+            vmac_parent: None,
             extra_announcements: Arc::default(),
             own_announcement: Some(announcement(OWN.into())),
         }),

@@ -1,6 +1,6 @@
 //! Keeps the netdev table in step with the instances that forward. It runs on the firewall thread.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -34,6 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub enum RuleChange {
     Prepare { target: Arc<DrainTarget>, until: Instant },
     Forward { target: Arc<DrainTarget>, to: MacAddr, is_resumed: bool, until: Instant, was_draining: bool },
+    Withhold { target: Arc<DrainTarget>, until: Instant },
     ConfirmForwarding,
     StopForwarding,
 }
@@ -64,7 +65,7 @@ pub(in crate::kernel) struct DrainRules {
     is_supported: bool,
     has_vips_on_several_links: bool,
     /// The instances whose forwarding is new in the current batch of changes.
-    beginning: Vec<InstanceId>,
+    beginning: BTreeSet<InstanceId>,
     listing: Listing,
     next_check: Instant,
     lro: Lro,
@@ -82,7 +83,7 @@ impl DrainRules {
             is_outdated: false,
             is_supported: true,
             has_vips_on_several_links: false,
-            beginning: Vec::new(),
+            beginning: BTreeSet::new(),
             listing: Listing::default(),
             next_check: Instant::ZERO,
             lro: Lro::default(),
@@ -113,16 +114,22 @@ impl DrainRules {
                 self.policies.prepared.insert(instance, Prepared { target, until });
             }
             RuleChange::Forward { target, to, is_resumed, until, was_draining } => {
-                self.policies.prepared.remove(&instance);
-                if self.is_supported {
-                    let needs_confirmation = !is_resumed && self.is_gateway(&target);
-                    let forwarding = Forwarding { target, to, until, was_draining, needs_confirmation };
-                    self.policies.forwarding.insert(instance, forwarding);
-                    self.beginning.push(instance);
-                } else {
-                    self.policies.forwarding.remove(&instance);
-                    self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until }));
-                }
+                let needs_confirmation = !is_resumed && self.is_gateway(&target);
+                self.begin(
+                    instance,
+                    Forwarding {
+                        target,
+                        to: Some(to),
+                        until,
+                        has_connections: was_draining,
+                        needs_confirmation,
+                    },
+                );
+            }
+            RuleChange::Withhold { target, until } => {
+                let forwarding =
+                    Forwarding { target, to: None, until, has_connections: true, needs_confirmation: false };
+                self.begin(instance, forwarding);
             }
             RuleChange::ConfirmForwarding => {
                 if let Some(forwarding) = self.policies.forwarding.get_mut(&instance) {
@@ -130,6 +137,17 @@ impl DrainRules {
                 }
             }
             RuleChange::StopForwarding => drop(self.policies.forwarding.remove(&instance)),
+        }
+    }
+
+    fn begin(&mut self, instance: InstanceId, forwarding: Forwarding) {
+        self.policies.prepared.remove(&instance);
+        if self.is_supported {
+            self.policies.forwarding.insert(instance, forwarding);
+            self.beginning.insert(instance);
+        } else {
+            self.policies.forwarding.remove(&instance);
+            self.report_failure(instance, &forwarding);
         }
     }
 
@@ -152,7 +170,9 @@ impl DrainRules {
         let mut has_reported = false;
         for (&instance, forwarding) in &self.policies.forwarding {
             let target = &forwarding.target;
-            if !self.lro.disable(target.interface(), target.interface_name(), &self.settings) {
+            if forwarding.to.is_some()
+                && !self.lro.disable(target.interface(), target.interface_name(), &self.settings)
+            {
                 self.report_failure(instance, forwarding);
                 has_reported = true;
             }
@@ -219,11 +239,11 @@ impl DrainRules {
         let table = open(&mut self.table, &self.settings)?;
         let unlisted_vips = table.prepare(&self.policies)?;
 
-        let drained = self.policies.forwarding.values().filter(|forwarding| forwarding.was_draining);
-        let drained: FxHashSet<&IpAddr> = drained.flat_map(|forwarding| forwarding.target.vips()).collect();
+        let used = self.policies.forwarding.values().filter(|forwarding| forwarding.has_connections);
+        let used: FxHashSet<&IpAddr> = used.flat_map(|forwarding| forwarding.target.vips()).collect();
         let mut has_used_vip = false;
         for vip in unlisted_vips {
-            if drained.contains(&vip) || route_to(vip, None) == Some(SelectedRoute::Local) {
+            if used.contains(&vip) || route_to(vip, None) == Some(SelectedRoute::Local) {
                 self.listing.push_used(vip);
                 has_used_vip = true;
             } else {

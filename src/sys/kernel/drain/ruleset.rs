@@ -40,8 +40,8 @@ pub(super) enum Set {
     Own,
     /// The VIPs of which a connection could not be recorded. All their segments are accepted.
     Overflow,
-    /// The VIPs whose unknown segments are dropped, because the predecessor has yet to confirm its drain, or because
-    /// this node has yet to record its earlier connections.
+    /// The VIPs whose unknown segments are dropped, because the predecessor is not known or has yet to confirm its drain, or
+    /// because this node has yet to record its earlier connections.
     Unconfirmed,
     /// The MAC address to which the unknown segments for a VIP are forwarded.
     Predecessors,

@@ -16,6 +16,7 @@ use vrrpd_proto::drain::{AdvertSender, DrainEvent, OutgoingSignal, Signal};
 use vrrpd_proto::packet::captured_datagram;
 
 use super::signal_filter;
+use crate::kernel::send_priority::prioritize;
 use crate::kernel::sys::{Watched, enlarge_receive_buffer, ether_type, packet_address};
 use crate::kernel::{now, sleep_until};
 
@@ -77,6 +78,7 @@ impl SignalSocket {
         let socket = Socket::new(Domain::PACKET, Type::DGRAM.nonblocking(), Some(protocol))?;
         socket.attach_filter(&signal_filter::program(family, [].iter()))?;
         enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
+        prioritize(&socket);
         Ok(Self {
             socket: Watched::new(socket.into())?,
             family,

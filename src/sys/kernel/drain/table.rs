@@ -35,9 +35,11 @@ pub(super) struct Prepared {
 /// An instance whose unknown segments are forwarded.
 pub(super) struct Forwarding {
     pub(super) target: Arc<DrainTarget>,
-    pub(super) to: MacAddr,
+    /// `None` if the segments are only withheld.
+    pub(super) to: Option<MacAddr>,
     pub(super) until: Instant,
-    pub(super) was_draining: bool,
+    /// Whether this node probably has connections to the VIPs already, even if it does not hold them yet.
+    pub(super) has_connections: bool,
     /// Whether the segments are dropped for now.
     pub(super) needs_confirmation: bool,
 }
@@ -247,9 +249,11 @@ impl DrainTable {
         for Forwarding { target, to, until, needs_confirmation, .. } in policies.forwarding.values() {
             for &vip in target.vips().iter().filter(|vip| seen.insert(**vip)) {
                 messages.extend(self.record(target, vip, *until));
-                let member = Member { value: Some(to.0.to_vec()), ..ruleset::address_key(vip).into() };
-                messages.extend(self.add(&Set::Predecessors.name(Family::of(vip)), member, *until));
-                if *needs_confirmation || withheld.contains(&vip) {
+                if let Some(to) = to {
+                    let member = Member { value: Some(to.0.to_vec()), ..ruleset::address_key(vip).into() };
+                    messages.extend(self.add(&Set::Predecessors.name(Family::of(vip)), member, *until));
+                }
+                if to.is_none() || *needs_confirmation || withheld.contains(&vip) {
                     let set = Set::Unconfirmed.name(Family::of(vip));
                     messages.extend(self.add(&set, ruleset::address_key(vip).into(), *until));
                 }

@@ -46,6 +46,8 @@ pub(super) enum Entry {
     Leaving(IpAddr),
     /// A virtual IP for which the kernel must not refuse connections.
     HandedOver(IpAddr),
+    /// A virtual IP whose service may hang, so that the kernel must not accept connections for it.
+    Failing(IpAddr),
 }
 
 impl From<&InterfaceAddress> for Entry {
@@ -64,7 +66,9 @@ impl Entry {
     pub(super) fn family(&self) -> Family {
         match self {
             Self::V4(_) => Family::V4,
-            Self::Leaving(address) | Self::HandedOver(address) => Family::of(*address),
+            Self::Leaving(address) | Self::HandedOver(address) | Self::Failing(address) => {
+                Family::of(*address)
+            }
             Self::Reports(family, ..) => *family,
             Self::V6(_) | Self::LinkLocal(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => {
                 Family::V6
@@ -77,7 +81,7 @@ impl Entry {
             Self::V4(_) | Self::V6(_) | Self::LinkLocal(..) => Part::Addresses,
             Self::Reports(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => Part::Vmacs,
             Self::Leaving(_) => Part::Leaving,
-            Self::HandedOver(_) => Part::Refusals,
+            Self::HandedOver(_) | Self::Failing(_) => Part::Refusals,
         }
     }
 }

@@ -101,9 +101,18 @@ impl Firewall {
         self.enqueue(Change::StopDroppingRefusals(Owner::Handover(id)));
     }
 
-    /// Like [`Self::drop_refusals`] for a drain, which can follow a handover. An empty list ends it.
-    pub fn set_drain_refusals(&mut self, id: InstanceId, vips: Vec<IpAddr>) -> FirewallTicket {
+    /// Like [`Self::drop_refusals`] for a drain, which can follow a handover. An empty list ends it. With
+    /// `drops_syns`, no connection is accepted either.
+    pub fn set_drain_refusals(
+        &mut self,
+        id: InstanceId,
+        vips: Vec<IpAddr>,
+        drops_syns: bool,
+    ) -> FirewallTicket {
         self.enqueue(Change::StopDroppingRefusals(Owner::Drain(id)));
+        if drops_syns {
+            self.enqueue(Change::DropSyns(Owner::Drain(id), vips.clone()));
+        }
         self.enqueue(Change::DropRefusals(Owner::Drain(id), vips))
     }
 

@@ -82,6 +82,7 @@ fn member(entry: &Entry) -> (&'static str, Member) {
         Entry::V6(address) => (ADDRESSES, address.octets().to_vec().into()),
         Entry::Leaving(address) => (leaving::ADDRESSES, octets(*address).into()),
         Entry::HandedOver(address) => (refusals::ADDRESSES, octets(*address).into()),
+        Entry::Failing(address) => (refusals::FAILING_ADDRESSES, octets(*address).into()),
         Entry::LinkLocal(address, interface) => {
             (LINK_LOCAL, [&address.octets()[..], &interface.get().to_ne_bytes()].concat().into())
         }

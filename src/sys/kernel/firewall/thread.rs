@@ -32,6 +32,8 @@ pub(super) enum Change {
     DropTcp(Vec<IpAddr>),
     StopDroppingTcp,
     DropRefusals(Owner, Vec<IpAddr>),
+    DropSyns(Owner, Vec<IpAddr>),
+    /// Also undoes the owner's [`Self::DropSyns`].
     StopDroppingRefusals(Owner),
     ConfigureDrains {
         has_vips_on_several_links: bool,
@@ -198,6 +200,11 @@ impl Thread {
             Change::DropRefusals(owner, addresses) => {
                 for address in addresses {
                     self.tables.wanted.want(Entry::HandedOver(address), &owner);
+                }
+            }
+            Change::DropSyns(owner, addresses) => {
+                for address in addresses {
+                    self.tables.wanted.want(Entry::Failing(address), &owner);
                 }
             }
             Change::StopDroppingRefusals(owner) => self.tables.wanted.unwant_all(&owner),

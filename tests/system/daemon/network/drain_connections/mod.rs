@@ -2,6 +2,7 @@
 
 mod counting;
 mod forwarding;
+mod hiccups;
 mod in_guest;
 mod last_release;
 mod lro;

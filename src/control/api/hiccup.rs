@@ -1,0 +1,30 @@
+//! The recent hiccups in an instance's status.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::vrrp;
+
+use super::common::{Timestamp, WallClock};
+
+/// A pause of a master, or a brief failure that has moved the VIPs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Hiccup {
+    /// When it began.
+    pub at: Timestamp,
+    /// How long it lasted.
+    pub seconds: f64,
+    /// `pause`, `check`, `link` or `lost_adverts` on the old master, and `silent_master` on the node that took over.
+    pub kind: String,
+    /// A sentence that describes it.
+    pub detail: String,
+}
+
+impl Hiccup {
+    pub(crate) fn of(hiccup: &vrrp::Hiccup, clock: WallClock) -> Self {
+        Self {
+            at: clock.at(hiccup.began()),
+            seconds: hiccup.length().as_millis() as f64 / 1000.0,
+            kind: hiccup.cause().code().to_owned(),
+            detail: hiccup.to_string(),
+        }
+    }
+}
