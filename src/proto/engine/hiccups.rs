@@ -30,6 +30,10 @@ impl Hiccups {
     /// Adds a hiccup. It replaces the last one if that began at the same time, because a pause can turn out longer.
     pub(super) fn record(&mut self, id: InstanceId, hiccup: Hiccup) {
         let recent = self.recent.entry(id).or_default();
+        if recent.back().is_some_and(|last| explains(last, &hiccup)) {
+            return;
+        }
+
         if recent.back().is_some_and(|last| last.began() == hiccup.began()) {
             recent.pop_back();
         } else if recent.len() == LIMIT {
@@ -69,4 +73,12 @@ impl Hiccups {
         self.recent.remove(&id);
         self.failures.remove(&id);
     }
+}
+
+/// Whether `later` is only a symptom of `earlier`. A master that has been paused may read its rival's queries before it
+/// notices the pause, and then takes them for a sign of lost adverts.
+fn explains(earlier: &Hiccup, later: &Hiccup) -> bool {
+    *earlier.cause() == HiccupCause::Pause
+        && matches!(later.cause(), HiccupCause::LostAdverts(_))
+        && later.began() <= earlier.began() + earlier.length()
 }
