@@ -164,9 +164,13 @@ impl Drain {
 
     /// Returns when `notify_drain` runs. Clients that it disconnects must reconnect to the successor.
     pub(super) fn notify_at(&self) -> Option<Instant> {
-        let settled_at = self.settled_at.filter(|_| self.is_notify_pending)?;
-        let Some(grace) = self.grace else { return Some(settled_at) };
-        Some(settled_at.max(grace.stayed_away_at(return_time(&self.settings))?))
+        self.postpone_for_return(self.settled_at.filter(|_| self.is_notify_pending)?)
+    }
+
+    /// Postpones `at` while the VIPs may still return after a failure. `None` while the node is failing.
+    fn postpone_for_return(&self, at: Instant) -> Option<Instant> {
+        let Some(grace) = self.grace else { return Some(at) };
+        Some(at.max(grace.stayed_away_at(return_time(&self.settings))?))
     }
 
     pub(super) fn record_notified(&mut self) {
@@ -269,7 +273,9 @@ impl Drain {
         if self.query.is_some() {
             (!self.is_queried(now)).then_some(DrainWarning::NoLongerForwarded)
         } else {
-            (self.settled_at? + ANSWER_TIMEOUT <= now).then_some(DrainWarning::Unconfirmed)
+            // The connections need no forwarding if the VIPs return.
+            (self.postpone_for_return(self.settled_at? + ANSWER_TIMEOUT)? <= now)
+                .then_some(DrainWarning::Unconfirmed)
         }
     }
 
