@@ -297,6 +297,7 @@ impl Host {
     pub(super) fn end_suspend(&mut self, now: Instant) -> Duration {
         let duration = self.suspended_at.take().map_or(Duration::ZERO, |at| now.since(at));
         self.clock_lag += duration;
+        self.tcp.postpone(duration);
         duration
     }
 

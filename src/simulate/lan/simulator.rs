@@ -25,6 +25,7 @@ use super::network::Flow;
 use super::notify_scripts::NotifyScripts;
 use super::queue::{Queue, Scheduled};
 use super::segments::SegmentPath;
+use super::services::CALL;
 use super::settle_time::longest_wait;
 use super::switch::Switch;
 use super::tcp::{Connection, SegmentOutcome};
@@ -292,6 +293,10 @@ impl<W: Observer> Lan<W> {
             Scheduled::ClientAnnouncement(vip, source) => self.clients.receive_announcement(vip, source),
             Scheduled::Resolution(vip) => self.neighbor_traffic().resolve_if_due(vip),
             Scheduled::NotifyScript => self.advance_notify_scripts(host),
+            // A script that was running when the machine was suspended ends after the suspend.
+            Scheduled::Input(Input::CheckEnded(..)) if self.hosts[host].state == HostState::Suspended => {
+                self.queue.push(self.now + CALL, host, event)
+            }
             Scheduled::Input(input) => self.deliver(host, input),
             Scheduled::EtcdRequest(query, worker, sent) => {
                 self.handle_etcd_request(host, query, worker, sent)

@@ -140,6 +140,16 @@ impl Tcp {
         self.rules.values().find(|rules| now < rules.until && rules.target.vips().contains(&vip))
     }
 
+    /// Extends all lifetimes by the `time` for which the kernel has not run.
+    pub(super) fn postpone(&mut self, time: Duration) {
+        for until in self.kept.values_mut() {
+            *until = *until + time;
+        }
+        for rules in self.rules.values_mut() {
+            rules.until = rules.until + time;
+        }
+    }
+
     /// Whether the daemon has left any route or rule, expired or not.
     pub(super) fn has_drain_state(&self) -> bool {
         !self.kept.is_empty() || !self.rules.is_empty() || !self.drain_refusals.is_empty()

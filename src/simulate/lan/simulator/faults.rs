@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, MacAddr};
+use vrrpd_proto::drain::{DrainEvent, OutgoingSignal};
 use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply, Resume};
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
@@ -290,6 +291,22 @@ impl<W: Observer> Lan<W> {
     pub fn inject(&mut self, host: usize, listen: Listen, packet: Packet) -> Done {
         self.host_mut(host)?;
         self.receive(host, listen, &Rc::new(packet));
+        Ok(())
+    }
+
+    /// Delivers a drain signal directly to the host, bypassing the network.
+    pub fn inject_signal(&mut self, host: usize, outgoing: OutgoingSignal) -> Done {
+        self.host_mut(host)?;
+        self.deliver(host, Input::Drain(DrainEvent::Signal(outgoing.interface, outgoing.signal)));
+        Ok(())
+    }
+
+    /// Ends all tracked processes of a host, until its next reload or start.
+    pub fn end_processes(&mut self, host: usize) -> Done {
+        self.begin_operation(host, &[HostState::Running])?;
+        for process in self.hosts[host].model.track_processes.clone() {
+            self.dispatch(host, Cause::Setup, Event::Processes { of: Arc::new(process), count: 0 });
+        }
         Ok(())
     }
 
