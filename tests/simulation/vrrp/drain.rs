@@ -231,7 +231,7 @@ fn a_failed_switchover_of_the_new_master_does_not_end_its_forwarding() {
 }
 
 #[test]
-fn a_master_that_leaves_after_a_failure_or_with_release_resets_its_connections() {
+fn a_master_that_leaves_for_a_tracked_file_or_with_release_resets_its_connections() {
     let departures: [(&str, Departure); 5] = [
         ("a lower priority", |cluster| cluster.set_penalty(0, 100)),
         ("FAULT", |cluster| cluster.set_penalty(0, 254)),
@@ -261,7 +261,7 @@ fn a_master_that_leaves_after_a_failure_or_with_release_resets_its_connections()
 }
 
 #[test]
-fn a_master_that_fell_silent_gets_no_forwarded_segments() {
+fn a_master_that_fell_silent_gets_no_forwarded_segments_at_the_default_interval() {
     let mut site = Site::plain();
     let connection = site.connect();
     site.cluster.lan.pause(0).unwrap();
@@ -344,7 +344,7 @@ fn the_drain_of_a_stop_ends_when_the_successor_resigns_or_fails() {
 }
 
 #[test]
-fn the_successor_of_a_failed_master_stops_forwarding_at_once() {
+fn the_successor_of_a_master_that_does_not_drain_stops_forwarding_at_once() {
     for penalty in [100, 254] {
         for lines in ["", "fast_handover"] {
             let mut site = Site::start([150, 100], false, &format!("{KEYWORD}\n{lines}"));

@@ -20,6 +20,7 @@ mod fence_reboots;
 mod fences;
 mod groups;
 mod health;
+mod hiccups;
 mod history;
 mod identity;
 mod lease_order;

@@ -33,6 +33,8 @@ pub(crate) struct Site {
     /// Further lines for every instance.
     pub(crate) lines: Vec<&'static str>,
     pub(crate) weight: i32,
+    /// How many runs of the check must pass after a failure.
+    pub(crate) rise: u32,
     pub(crate) scripts: Scripts,
     /// Packets lost per thousand.
     pub(crate) loss: u64,
@@ -47,6 +49,7 @@ impl Site {
             interval: ms(1_000),
             lines: Vec::new(),
             weight: 0,
+            rise: 1,
             scripts: Scripts::None,
             loss: 0,
         }
@@ -66,6 +69,7 @@ impl Site {
             interval: pick(random, &[ms(1_000), ms(1_000), ms(200)]),
             lines: lines.into_iter().filter(|line| !line.is_empty()).collect(),
             weight: pick(random, &[0, weight, weight]),
+            rise: 1,
             scripts: Scripts::None,
             loss: pick(random, &[0, 0, 50, 300]),
         };
@@ -96,9 +100,9 @@ impl Site {
         let keyword = if has_keyword { "fast_handover" } else { "" };
         let mut text = format!(
             "global_defs {{\n {keyword}\n}}\n\
-             vrrp_script {CHECK} {{\n script /bin/true\n interval 1\n weight {}\n}}\n\
+             vrrp_script {CHECK} {{\n script /bin/true\n interval 1\n weight {}\n rise {}\n}}\n\
              track_file penalty {{\n file {PENALTY_FILE}\n weight -1\n}}\n",
-            self.weight
+            self.weight, self.rise
         );
         let shared =
             format!("track_script {{\n {CHECK}\n}}\ntrack_file {{\n penalty\n}}\n{}", self.notify_lines());

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vrrpd_proto::drain::GRACE_PERIOD;
 use vrrpd_simulate::lan::SegmentOutcome;
 
 use super::super::conf::secs;
 use super::super::seeds::seeds;
+use super::hiccup::Hiccup;
 use super::plan::{Plan, steps};
 use super::run::{Run, Sample};
 use super::session::{Accepted, Fate, Session};
@@ -14,7 +16,7 @@ use super::session::{Accepted, Fate, Session};
 /// How much longer the segments of a connection may go unanswered, and how long rules may outlast the last drain.
 const TOLERANCE: Duration = secs(3);
 
-/// What the keyword has changed for one connection. `docs/reference/switchover.md` lists each cost.
+/// What the keyword has changed for one connection. `docs/reference/switchover.md` lists the costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     None,
@@ -25,6 +27,16 @@ enum Change {
     /// The old master accepted the connection after it had left MASTER, and its drain failed through a further event or
     /// a split brain. Without the keyword, the client would have waited for the successor.
     AcceptedByOldMaster,
+    /// The VIP has moved on to a third node, which forwards only to its own predecessor.
+    ResetAfterThirdMaster,
+    /// After a hiccup, the successor has not forwarded for 3 s. Without the keyword, an idle client would keep the
+    /// connection until a later return of the VIP.
+    ResetWithoutForwarding,
+    /// Two masters have drawn the client back and forth for longer than a hiccup. Their announcements, which
+    /// a parting advert shifts, decide which connections break.
+    ResetInSplitBrain,
+    /// The connection breaks only with the keyword, but the runs have come to differ in their masters.
+    OtherElections,
 }
 
 #[expect(clippy::print_stdout, reason = "the numbers of saved and lost connections belong to the result")]
@@ -39,8 +51,8 @@ pub(crate) fn run(default_seeds: u64) {
         match (Comparison { plan: &plan, with: &with, without: &without }).judge() {
             Ok(found) => found.into_iter().for_each(|change| *changes.entry(change).or_default() += 1),
             Err(harm) => violations.push(format!(
-                "SEED={seed}: {harm}\n  {:?}, fast_handover {}, {:?}\n  {:?}",
-                plan.site, plan.has_fast_handover, plan.keyword.time, plan.events
+                "SEED={seed}: {harm}\n  {:?}, fast_handover {}, {:?}\n  {:?}\n  {:?}",
+                plan.site, plan.has_fast_handover, plan.keyword.time, plan.events, plan.hiccups
             )),
         }
     }
@@ -60,64 +72,100 @@ struct Comparison<'a> {
 impl Comparison<'_> {
     /// Returns the change for each connection, or a description of the first harm.
     fn judge(&self) -> Result<Vec<Change>, String> {
-        self.check_new_connections()?;
-        self.check_stops()?;
-        self.check_rules()?;
+        let length = self.comparable_length();
+        self.check_new_connections(length)?;
+        for node in 0..self.plan.site.priorities.len() {
+            self.check_stops(node)?;
+            self.check_rules(node)?;
+        }
 
         let mut changes = Vec::new();
         for (index, plan) in self.plan.sessions.iter().enumerate() {
             let (with, without) = (&self.with.sessions[index], &self.without.sessions[index]);
-            let change = check_silence(with, without).and_then(|()| self.change(with, without));
+            let change =
+                check_silence(with, without, length).and_then(|()| self.change(with, without, length));
             changes.push(change.map_err(|harm| format!("{plan:?}, {:?}: {harm}", with.accepted))?);
         }
         Ok(changes)
     }
 
+    /// Returns for how many steps both runs have the same masters. A parting advert and its answer shift the later
+    /// adverts, so that random loss or a further hiccup may hit other packets in each run.
+    fn comparable_length(&self) -> usize {
+        if self.plan.site.loss == 0 && self.plan.hiccups.is_empty() {
+            return self.plan.length;
+        }
+        let differs = |step: usize| {
+            let mut nodes = self.with.samples[step].nodes.iter().zip(&self.without.samples[step].nodes);
+            nodes.any(|(with, without)| with.holds_vip != without.holds_vip)
+        };
+        (0..self.plan.length - 1).find(|step| differs(*step) && differs(step + 1)).unwrap_or(self.plan.length)
+    }
+
     /// A SYN that is lost is sent again, which is better than a refusal.
-    fn check_new_connections(&self) -> Result<(), String> {
-        for (step, (with, without)) in self.with.samples.iter().zip(&self.without.samples).enumerate() {
-            let is_worse = match without.syn {
-                SegmentOutcome::Delivered => with.syn != SegmentOutcome::Delivered,
-                SegmentOutcome::Lost => with.syn == SegmentOutcome::Reset,
-                SegmentOutcome::Reset => false,
-            };
-            if is_worse {
-                return Err(format!("a SYN in step {step} is {:?} instead of {:?}", with.syn, without.syn));
+    fn check_new_connections(&self, length: usize) -> Result<(), String> {
+        // The shifted adverts can move a takeover into the next step.
+        let shift = usize::from(self.plan.has_hiccups());
+        // Without a parting advert, the client may keep sending to a former master. No service can then refuse it.
+        let mut is_control_misdirected = false;
+        for (step, with) in self.with.samples[..length].iter().enumerate() {
+            let without = self.without.samples[step].syn;
+            is_control_misdirected = without == SegmentOutcome::Lost
+                && (is_control_misdirected || with.syn == SegmentOutcome::Delivered);
+
+            let mut controls = self.without.samples[step.saturating_sub(shift)..].iter().take(1 + 2 * shift);
+            if !is_control_misdirected && controls.all(|control| is_worse(with.syn, control.syn)) {
+                return Err(format!("a SYN in step {step} is {:?} instead of {without:?}", with.syn));
             }
         }
         Ok(())
     }
 
     /// A node that is stopping cannot take over, so it may wait for a master only as long as a backup would.
-    fn check_stops(&self) -> Result<(), String> {
-        let is_waiting_in_vain = |sample: &Sample| {
-            sample.nodes.iter().any(|node| node.is_stopping)
-                && !sample.nodes.iter().any(|node| node.holds_vip)
+    fn check_stops(&self, node: usize) -> Result<(), String> {
+        let is_waiting_in_vain = |(step, sample): (usize, &Sample)| {
+            let state = sample.nodes[node];
+            let has_master = sample.nodes.iter().any(|other| other.holds_vip);
+            state.is_stopping && !state.is_paused && !has_master && !self.is_in_grace_period(node, step)
         };
-        let longest = longest_series(self.with.samples.iter().map(is_waiting_in_vain));
+        let longest = longest_series(self.with.samples.iter().enumerate().map(is_waiting_in_vain));
         if longest > steps(self.plan.site.interval * 4 + secs(1)) {
             return Err(format!("a stop continues for {longest} steps without a master"));
         }
         Ok(())
     }
 
-    /// A master forwards only while another node drains. An upgraded one waits for an answer from the beginning.
-    fn check_rules(&self) -> Result<(), String> {
+    /// Whether `node` has given up the VIP because of a failure, at most 3 s before `step`.
+    fn is_in_grace_period(&self, node: usize, step: usize) -> bool {
+        let recent = &self.with.samples[step.saturating_sub(steps(GRACE_PERIOD))..=step];
+        recent.windows(2).any(|pair| {
+            let (before, after) = (pair[0].nodes[node], pair[1].nodes[node]);
+            before.holds_vip && !after.holds_vip && (after.is_failing || !after.has_link)
+        })
+    }
+
+    /// A master forwards only while another node drains. After an upgrade, and at each end of a hiccup, it waits for an
+    /// answer from the beginning.
+    fn check_rules(&self, node: usize) -> Result<(), String> {
+        // A backup can time out, and ask, for up to a master down interval after the end of a hiccup.
+        let delay = if self.plan.hiccups.is_empty() { Duration::ZERO } else { self.plan.site.interval * 4 };
         let mut in_vain = 0;
         for (step, sample) in self.with.samples.iter().enumerate() {
-            let is_forwarding = sample.nodes.iter().any(|node| node.has_drain_state && node.holds_vip);
-            let is_draining = sample.nodes.iter().any(|node| node.has_drain_state && !node.holds_vip);
-            let is_upgraded = self.plan.upgraded_in(step).is_some_and(|node| sample.nodes[node].holds_vip);
+            let state = sample.nodes[node];
+            let is_forwarding = state.has_drain_state && state.holds_vip && !state.is_paused;
+            let is_draining = sample.nodes.iter().any(|other| other.has_drain_state && !other.holds_vip);
+            let is_renewed =
+                self.plan.upgraded_in(step) == Some(node) || self.plan.has_hiccup_boundary_in(step);
 
-            in_vain = if is_forwarding && !is_draining && !is_upgraded { in_vain + 1 } else { 0 };
-            if in_vain > steps(TOLERANCE) {
-                return Err(format!("in step {step}, a master still forwards while no node drains"));
+            in_vain = if is_forwarding && !is_draining && !is_renewed { in_vain + 1 } else { 0 };
+            if in_vain > steps(TOLERANCE + delay) {
+                return Err(format!("in step {step}, node {node} still forwards while no node drains"));
             }
         }
         Ok(())
     }
 
-    fn change(&self, with: &Session, without: &Session) -> Result<Change, String> {
+    fn change(&self, with: &Session, without: &Session, length: usize) -> Result<Change, String> {
         let (Some(accepted), Some(control)) = (with.accepted, without.accepted) else {
             return Ok(Change::None);
         };
@@ -126,6 +174,10 @@ impl Comparison<'_> {
             (Fate::Completed, _) => return Ok(Change::Saved),
             (_, Fate::Completed) => {}
             _ => return Ok(Change::None),
+        }
+
+        if length < self.plan.length {
+            return Ok(Change::OtherElections);
         }
 
         let is_early = accepted.step < control.step;
@@ -140,7 +192,6 @@ impl Comparison<'_> {
 
     /// Whether two nodes have held the VIP for longer than in a handover.
     fn has_split_brain_before(&self, step: usize) -> bool {
-        let is_split = |sample: &Sample| sample.nodes.iter().filter(|node| node.holds_vip).count() > 1;
         longest_series(self.without.samples[..step].iter().map(is_split)) > steps(secs(1))
     }
 
@@ -150,21 +201,49 @@ impl Comparison<'_> {
         let states: Vec<_> =
             samples.iter().rev().map(|sample| sample.nodes[accepted.connection.host()]).collect();
         let without_vip = states.iter().take_while(|state| !state.holds_vip).count();
+        let before = &samples[step.saturating_sub(1)].nodes;
+        let is_forwarded = before.iter().any(|node| node.holds_vip && node.has_drain_state);
         if states[0].is_down {
             Some(Change::ResetAfterStop)
         } else if without_vip >= steps(self.plan.keyword.time - secs(1)) {
             Some(Change::ResetAtTimeLimit)
         } else if states.iter().take(without_vip + 1).any(|state| state.is_failing) {
             Some(Change::ResetInFailure)
+        } else if count_masters(&samples[accepted.step..]) > 2 {
+            Some(Change::ResetAfterThirdMaster)
+        } else if self.plan.has_hiccups() && without_vip >= steps(GRACE_PERIOD) && !is_forwarded {
+            Some(Change::ResetWithoutForwarding)
+        } else if samples.iter().rev().take_while(|sample| is_split(sample)).count()
+            > steps(Hiccup::MAX_LENGTH)
+        {
+            Some(Change::ResetInSplitBrain)
         } else {
             None
         }
     }
 }
 
+fn is_worse(syn: SegmentOutcome, control: SegmentOutcome) -> bool {
+    match control {
+        SegmentOutcome::Delivered => syn != SegmentOutcome::Delivered,
+        SegmentOutcome::Lost => syn == SegmentOutcome::Reset,
+        SegmentOutcome::Reset => false,
+    }
+}
+
+fn is_split(sample: &Sample) -> bool {
+    sample.nodes.iter().filter(|node| node.holds_vip).count() > 1
+}
+
+/// Returns how many nodes hold the VIP in any of the `samples`.
+fn count_masters(samples: &[Sample]) -> usize {
+    let nodes = 0..samples[0].nodes.len();
+    nodes.filter(|node| samples.iter().any(|sample| sample.nodes[*node].holds_vip)).count()
+}
+
 /// Checks for how long segments go unanswered that would get a reply or a reset without the keyword.
-fn check_silence(with: &Session, without: &Session) -> Result<(), String> {
-    let steps_in_vain = with.is_unanswered.iter().zip(&without.would_be_answered);
+fn check_silence(with: &Session, without: &Session, length: usize) -> Result<(), String> {
+    let steps_in_vain = with.is_unanswered[..length].iter().zip(&without.would_be_answered);
     let longest = longest_series(steps_in_vain.map(|(is_lost, is_answered)| *is_lost && *is_answered));
     if longest > steps(TOLERANCE) {
         return Err(format!("segments go unanswered for {longest} steps longer"));

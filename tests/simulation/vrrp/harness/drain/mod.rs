@@ -1,6 +1,9 @@
 //! Runs the same random scenario with and without `drain_connections`, and compares what happens to each TCP connection.
 
 pub(crate) mod comparison;
+pub(crate) mod hiccup;
+pub(crate) mod history;
 mod plan;
 mod run;
 mod session;
+pub(crate) mod survival;

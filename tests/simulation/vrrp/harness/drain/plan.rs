@@ -1,4 +1,4 @@
-//! A random site with its events and the connections of its client. All times are numbers of steps.
+//! A random site with its events, its hiccups and the connections of its client. All times are numbers of steps.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use vrrpd_simulate::lan::Random;
 use super::super::client::scenario::{Event, NodeEvent, Scenario};
 use super::super::client::site::{Scripts, Site};
 use super::super::conf::{ms, pick, secs};
+use super::hiccup::{Hiccup, PlannedHiccup};
 use super::session::{Activity, SessionPlan};
 
 /// The interval at which the client sends its segments.
@@ -37,6 +38,7 @@ pub(super) struct Plan {
     pub(super) has_fast_handover: bool,
     pub(super) keyword: Keyword,
     pub(super) events: Vec<PlannedEvent>,
+    pub(super) hiccups: Vec<PlannedHiccup>,
     pub(super) sessions: Vec<SessionPlan>,
     pub(super) length: usize,
 }
@@ -46,22 +48,27 @@ impl Plan {
         let mut random = Random::new(seed);
         let mut site = Site::generate(&mut random);
         if !matches!(site.scripts, Scripts::RestartService(_)) {
-            site.interval = pick(&mut random, &[ms(200), secs(1), secs(1), secs(4)]);
+            site.interval = pick(&mut random, &[ms(100), ms(100), ms(200), secs(1), secs(1), secs(4)]);
+            site.rise = pick(&mut random, &[1, 1, 1, 5]);
         }
         let keywords = [
             Keyword { line: "drain_connections 10", time: secs(10) },
             Keyword { line: "drain_connections 30", time: secs(30) },
         ];
 
-        let events = generate_events(&mut random, &site);
+        let hiccups = if random.chance(500) { generate_hiccups(&mut random, &site) } else { Vec::new() };
+        let has_events = hiccups.is_empty() || random.chance(500);
+        let events = if has_events { generate_events(&mut random, &site) } else { Vec::new() };
         let last_event = events.last().map_or(0, |event| event.step);
-        let last_segment = last_event + steps(site.interval * 4 + secs(8));
+        let last_hiccup = hiccups.last().map_or(0, |hiccup| hiccup.ends);
+        let last_segment = last_event.max(last_hiccup) + steps(site.interval * 4 + secs(8));
         let sessions = (0..SESSIONS).map(|_| generate_session(&mut random, last_segment)).collect();
         Self {
             seed,
             has_fast_handover: random.chance(500),
             keyword: pick(&mut random, &keywords),
             events,
+            hiccups,
             sessions,
             // A stop waits for up to 20 s, and an election follows the next start.
             length: last_segment + steps(secs(20) + site.interval * 4),
@@ -73,6 +80,15 @@ impl Plan {
     pub(super) fn upgraded_in(&self, step: usize) -> Option<usize> {
         let planned = self.events.iter().find(|planned| planned.step == step)?;
         matches!(planned.event, Event::Upgrade).then_some(planned.node)
+    }
+
+    /// Whether the plan has a hiccup, or a failing check that may be one.
+    pub(super) fn has_hiccups(&self) -> bool {
+        !self.hiccups.is_empty() || self.events.iter().any(|planned| planned.event == Event::ServiceFails)
+    }
+
+    pub(super) fn has_hiccup_boundary_in(&self, step: usize) -> bool {
+        self.hiccups.iter().any(|hiccup| step == hiccup.begins || step == hiccup.ends)
     }
 
     /// Returns the cluster, whose events the caller applies.
@@ -100,6 +116,22 @@ fn generate_events(random: &mut Random, site: &Site) -> Vec<PlannedEvent> {
         events.push(PlannedEvent { step, node, event });
     }
     events
+}
+
+/// Returns hiccups that may be too long, or too close together, for the connections to survive.
+fn generate_hiccups(random: &mut Random, site: &Site) -> Vec<PlannedHiccup> {
+    let mut hiccups = Vec::new();
+    let mut step = 0;
+    for _ in 0..pick(random, &[1, 2, 3, 4]) {
+        let longest_gap = pick(random, &[secs(1), secs(5)]);
+        step += 1 + steps(random.up_to(longest_gap));
+
+        let longest = pick(random, &[Hiccup::MAX_LENGTH, secs(8)]);
+        let length = steps(Hiccup::random_length(random, longest));
+        hiccups.push(PlannedHiccup::generate(random, site.priorities.len(), step, length));
+        step += length;
+    }
+    hiccups
 }
 
 fn generate_session(random: &mut Random, last_segment: usize) -> SessionPlan {

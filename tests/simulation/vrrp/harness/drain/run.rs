@@ -30,6 +30,8 @@ pub(super) struct NodeState {
     pub(super) is_down: bool,
     /// Whether a tracked object lowers the priority or causes FAULT, while the link is up.
     pub(super) is_failing: bool,
+    pub(super) is_paused: bool,
+    pub(super) has_link: bool,
     pub(super) has_drain_state: bool,
 }
 
@@ -85,6 +87,9 @@ impl<'a> Runner<'a> {
             for planned in self.plan.events.iter().filter(|planned| planned.step == step) {
                 self.apply(planned.node, planned.event);
             }
+            for hiccup in &self.plan.hiccups {
+                hiccup.advance(&mut self.lan, step);
+            }
             self.start_daemons(step);
             self.lan.run_for(STEP);
 
@@ -128,11 +133,15 @@ impl<'a> Runner<'a> {
 
 impl NodeState {
     fn of(host: &Host, vip: IpAddr) -> Self {
+        let is_off = matches!(host.state(), HostState::Off | HostState::Stopped | HostState::WorkerDead);
+        let has_link = host.links().all(|link| link.up);
         Self {
             holds_vip: host.holds_since(vip).is_some(),
             is_stopping: host.is_stopping(),
-            is_down: host.is_stopping() || host.state() != HostState::Running,
-            is_failing: host.links().all(|link| link.up) && host.engine().is_some_and(is_failing),
+            is_down: host.is_stopping() || is_off,
+            is_paused: matches!(host.state(), HostState::Paused | HostState::Suspended),
+            has_link,
+            is_failing: has_link && host.engine().is_some_and(is_failing),
             has_drain_state: host.has_drain_state(),
         }
     }

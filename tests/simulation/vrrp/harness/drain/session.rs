@@ -59,18 +59,25 @@ impl Session {
         }
     }
 
+    /// Like [`Self::act`], and records what a comparison of two runs needs.
     pub(super) fn advance(&mut self, lan: &mut Lan<impl Observer>, vip: IpAddr, step: usize) {
         let outcome = self.accepted.map(|accepted| lan.segment_outcome(accepted.connection));
         self.would_be_answered.push(outcome.is_some_and(|outcome| outcome != SegmentOutcome::Lost));
 
-        let mut is_unanswered = false;
-        if self.fate == Fate::Open && step >= self.plan.opens {
-            match self.accepted {
-                None => self.connect(lan, vip, step),
-                Some(accepted) => is_unanswered = self.exchange(lan, accepted.connection, step),
-            }
-        }
+        let is_unanswered = self.act(lan, vip, step);
         self.is_unanswered.push(is_unanswered);
+    }
+
+    /// Does what the client does in `step`. Returns whether it has sent a segment of its connection that was lost.
+    pub(super) fn act(&mut self, lan: &mut Lan<impl Observer>, vip: IpAddr, step: usize) -> bool {
+        if self.fate != Fate::Open || step < self.plan.opens {
+            return false;
+        }
+        let Some(accepted) = self.accepted else {
+            self.connect(lan, vip, step);
+            return false;
+        };
+        self.exchange(lan, accepted.connection, step)
     }
 
     fn connect(&mut self, lan: &mut Lan<impl Observer>, vip: IpAddr, step: usize) {
