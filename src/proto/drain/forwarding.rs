@@ -15,12 +15,12 @@ use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
 /// How long a master forwards without an answer. That covers a restart of the predecessor's VRRP process, and ends
 /// before a client's retransmission at 3 s.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_millis(2500);
-/// The time from an answer to the next query.
-const QUERY_INTERVAL: Duration = Duration::from_millis(500);
+/// The time from an answer to the next query. Together with one retry, it leaves 2 s of [`ANSWER_TIMEOUT`] for a hiccup.
+const QUERY_INTERVAL: Duration = Duration::from_millis(300);
 /// The limits on the time after which an unanswered query is repeated. A predecessor answers only when it has left
 /// MASTER, which `fast_handover` delays by some milliseconds.
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(20);
-const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(150);
 
 /// For how long after a silent master's last advert its successor forwards without an answer. A client's retransmission
 /// at about 3 s then gets its reset.

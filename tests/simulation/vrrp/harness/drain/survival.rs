@@ -22,8 +22,6 @@ const KEYWORD: &str = "drain_connections 120";
 const SESSIONS: usize = 12;
 /// The shortest time from a node's recovery to the next hiccup.
 const MIN_GAP: Duration = secs(4);
-/// The time for which a master postpones an advert from its VMAC after a pause, in whole steps.
-const RULES_TIME: Duration = ms(60);
 /// How long after the last segment is due all connections must have completed, and all drains must have ended.
 const CLEANUP_TIME: Duration = secs(4);
 
@@ -205,12 +203,6 @@ impl<'a> Run<'a> {
             return Ok(());
         }
 
-        // The first advert from a VMAC waits for the rules, which makes a pause that much longer for the peers.
-        let is_postponed = self.plan.has_vmac() && matches!(first.kind, Hiccup::Pause | Hiccup::Suspend);
-        let longer = PlannedHiccup { ends: first.ends + steps(RULES_TIME), ..first };
-        if is_postponed && with == self.plan.elections_without_keyword(longer, length) {
-            return Ok(());
-        }
         Err(format!("the states are {with:?} instead of {without:?}"))
     }
 
