@@ -214,12 +214,13 @@ pub(super) fn receive_rival_advert(
     out: &mut Vec<DrainEffect>,
 ) -> bool {
     let (election, address) = (instance.election(), datagram.source);
-    if !is_staying_master(election) || election.source() == Some(address) {
+    let has_keyword = instance.settings().drain_connections.is_some();
+    if !has_keyword || !is_staying_master(election) || election.source() == Some(address) {
         return false;
     }
-    let Some(settings) = drain_settings(id, instance, cx) else { return false };
     let Some(advert) = instance.inspect_advert(cx.now, datagram) else { return false };
     let WirePriority::Is(priority) = advert.priority else { return false };
+    let Some(settings) = drain_settings(id, instance, cx) else { return false };
 
     let forwardings = drains.forwardings_mut();
     forwardings.record_other_master(cx.now, id, address, out);
