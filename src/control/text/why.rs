@@ -210,7 +210,8 @@ fn preemption(instance: &Instance, master_priority: u8) -> String {
         let name = quote(&instance.name);
         return format!(
             ". This node has the higher priority, but `nopreempt` keeps it BACKUP. To move the VIP here, run \
-             `vrrpd switchover --release {}` on the MASTER",
+             `vrrpd switchover --release {}` on the MASTER. If that node has `nopreempt` too, omit `--release`, which \
+             prevents a drain",
             name.as_deref().unwrap_or("--all")
         );
     }

@@ -236,9 +236,7 @@ pub(super) fn suspect_rival(
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
-    if is_staying_master(instance.election())
-        && let Some(settings) = drain_settings(id, instance, cx)
-    {
+    if let Some(settings) = settings_of_staying_master(id, instance, cx) {
         drains.forwardings_mut().suspect_rival(cx.now, settings, out);
     }
 }
@@ -251,9 +249,7 @@ pub(super) fn record_unsent_advert(
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
-    if is_staying_master(instance.election())
-        && let Some(settings) = drain_settings(id, instance, cx)
-    {
+    if let Some(settings) = settings_of_staying_master(id, instance, cx) {
         drains.forwardings_mut().record_lost_adverts(cx.now, settings, cx.now, out);
     }
 }
@@ -263,6 +259,14 @@ pub(super) fn record_unsent_advert(
 /// stopped announces the VIPs.
 pub(super) fn must_not_probe(id: InstanceId, instance: &Instance, drains: &Drains) -> bool {
     instance.is_master() && drains.forwardings().awaits_silent_master(id)
+}
+
+fn settings_of_staying_master(
+    id: InstanceId,
+    instance: &Instance,
+    cx: &Environment<'_>,
+) -> Option<DrainSettings> {
+    if is_staying_master(instance.election()) { drain_settings(id, instance, cx) } else { None }
 }
 
 fn is_staying_master(election: &Election) -> bool {
@@ -293,8 +297,7 @@ pub(super) fn receive_signal(
 
     let (id, instance) = (instances.id(slot), &instances[slot]);
     if matches!(signal.kind, SignalKind::Query { .. } | SignalKind::Inquiry)
-        && is_staying_master(instance.election())
-        && let Some(settings) = drain_settings(id, instance, cx)
+        && let Some(settings) = settings_of_staying_master(id, instance, cx)
     {
         // A backup asks only when it has missed this master's adverts for about that long.
         let since = cx.now - settings.master_down_interval();

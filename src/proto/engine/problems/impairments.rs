@@ -40,8 +40,9 @@ impl Impairment {
                 let is_recovering = host.check(name).is_some_and(|check| check.contrary_results() > 0);
                 if is_recovering { Health::Healthy } else { Health::Failing }
             }
-            // An interface that has been down may need a moment to get its addresses back.
-            Source::Tracked(Tracked::Interface(_)) | Source::Instance(Fault::NoSource) => Health::Failing,
+            Source::Tracked(Tracked::Interface(_)) => Health::Failing,
+            // Duplicate address detection takes up to 2 s after a link has been set up, and no connection needs to wait.
+            Source::Instance(Fault::NoSource) => Health::Healthy,
             Source::Tracked(Tracked::File(_) | Tracked::Process(_) | Tracked::Bfd(_))
             | Source::Instance(_) => Health::Lost,
         }

@@ -157,6 +157,24 @@ mod exclusive {
     }
 
     #[test]
+    fn connections_survive_duplicate_address_detection_beyond_the_grace_period() {
+        let pair = Pair::start(Protocol::V3Ipv6, &[KEYWORD]);
+        let master = pair.nodes[0].host();
+        for setting in ["keep_addr_on_down", "accept_dad"] {
+            master.set_sysctl(&format!("net/ipv6/conf/eth0/{setting}"), "1");
+        }
+        // The link-local address is then tentative for at least 3 s.
+        master.set_sysctl("net/ipv6/conf/eth0/dad_transmits", "3");
+        let of_first = pair.connect(0);
+
+        master.ip("link set eth0 down");
+        wait_for_takeover(&pair);
+        let of_second = pair.connect(1);
+        master.ip("link set eth0 up");
+        assert_all_continue(&pair, 0, [of_first, of_second]);
+    }
+
+    #[test]
     fn one_passed_run_turns_the_grace_period_into_a_drain() {
         let check = Check::new();
         let notified = check.0.path().join("notified");
