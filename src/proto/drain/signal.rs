@@ -244,7 +244,7 @@ mod tests {
             assert_eq!(Signal::decode(MacAddr([3, 0, 0, 0, 0, 1]), &valid), None);
 
             // Another destination, another program's payload, an unknown kind or IP version, and VRID 0.
-            for (offset, value) in [(0, 19), (1, b'X'), (5, 8), (6, 5), (7, 0), (8, 5)] {
+            for (offset, value) in [(0, 19), (1, b'X'), (5, 255), (6, 5), (7, 0), (8, 5)] {
                 let mut packet = valid.clone();
                 packet[header_len - 1 + offset] = value;
                 assert_eq!(Signal::decode(SENDER, &packet), None, "byte {offset}");
