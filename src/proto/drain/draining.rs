@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::action::{ConnectionCount, CountTarget, DrainAction, DrainEffect};
-use super::forwarding::ANSWER_TIMEOUT;
+use super::forwarding::{ANSWER_TIMEOUT, QUERY_INTERVAL};
 use super::grace::{GRACE_PERIOD, Grace, Health};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
@@ -124,6 +124,11 @@ impl Drain {
     /// Whether the drain lasts only while the node is healthy, or within a grace period.
     pub(super) fn depends_on_health(&self) -> bool {
         self.grace.is_some()
+    }
+
+    /// Whether another node may be MASTER because of this node's failure. One whose queries have just stopped has failed.
+    pub(super) fn may_have_interim_master(&self, now: Instant) -> bool {
+        self.depends_on_health() && (self.query.is_none() || now < self.queried_at + QUERY_INTERVAL * 2)
     }
 
     pub(super) fn record_health(&mut self, now: Instant, health: Health, out: &mut Vec<DrainEffect>) {

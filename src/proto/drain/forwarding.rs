@@ -16,7 +16,7 @@ use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
 /// before a client's retransmission at 3 s.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The time from an answer to the next query. Together with one retry, it leaves 2 s of [`ANSWER_TIMEOUT`] for a hiccup.
-const QUERY_INTERVAL: Duration = Duration::from_millis(300);
+pub(super) const QUERY_INTERVAL: Duration = Duration::from_millis(300);
 /// The limits on the time after which an unanswered query is repeated. A predecessor answers only when it has left
 /// MASTER, which `fast_handover` delays by some milliseconds.
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -55,7 +55,6 @@ impl Destination {
 pub(super) struct Forwarding {
     settings: DrainSettings,
     to: Destination,
-    began: Instant,
     until: Instant,
     /// One for each family of the VIPs.
     queries: Vec<Queries>,
@@ -106,7 +105,6 @@ impl Forwarding {
         Self {
             settings,
             to,
-            began: now,
             until,
             queries,
             has_rules: false,
@@ -205,10 +203,10 @@ impl Forwarding {
         }
     }
 
-    /// Logs the first answer that does not belong to this forwarding. At its beginning, the answers to an inquiry or to
-    /// the forwarding that it has replaced may still arrive.
-    pub(super) fn report_stray(&mut self, now: Instant, answer: Signal) {
-        if self.began + QUERY_INTERVAL <= now && !std::mem::replace(&mut self.has_logged_stray_answer, true) {
+    /// Logs the first answer that does not belong to this forwarding. The predecessor itself may still be answering an
+    /// inquiry, or the forwarding that this one has replaced.
+    pub(super) fn report_stray(&mut self, answer: Signal) {
+        if answer.sender != self.to.mac && !std::mem::replace(&mut self.has_logged_stray_answer, true) {
             warn!(
                 instance = %self.settings.name(),
                 "ignoring drain signals from {} that answer no query of this node", answer.sender

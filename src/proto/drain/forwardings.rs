@@ -323,7 +323,7 @@ impl Forwardings {
         let is_awaited = self.is_awaited(id, answer);
         match self.forwardings.get_mut(&id) {
             Some(forwarding) if is_awaited => forwarding.record_answer(now, answer, out),
-            Some(forwarding) => forwarding.report_stray(now, answer),
+            Some(forwarding) => forwarding.report_stray(answer),
             None => {}
         }
 
