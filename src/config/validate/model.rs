@@ -189,7 +189,12 @@ fn take_client_probes(instances: &mut [InstanceDraft]) -> Vec<ClientProbe> {
         let (probes, timings): (Vec<_>, Vec<_>) =
             std::mem::take(&mut draft.client_probes).into_iter().unzip();
         if let Some(timing) = timings.into_iter().reduce(ClientProbeTiming::max) {
-            client_probes.push(ClientProbe { instance: draft.name.value.clone(), probes, timing });
+            client_probes.push(ClientProbe {
+                instance: draft.name.value.clone(),
+                probes,
+                timing,
+                failover: false,
+            });
         }
     }
     client_probes

@@ -130,6 +130,9 @@ pub struct ClientProbeReport {
     /// How long `fall` runs take at most, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fails_after_ms: Option<u32>,
+    /// Whether the state `failing` dates from an earlier master, and `fall` runs have not failed against this one yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inherited: bool,
 }
 
 /// A time in which a `client_probe` was failing.

@@ -46,6 +46,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         client_probe: words.iter().find_map(|word| {
             let state = word.strip_prefix("+probe_")?.to_owned().into();
             Some(ClientProbeReport {
+                inherited: false,
                 state,
                 error: "tcp 192.0.2.100:80 failed".to_owned(),
                 failure: None,

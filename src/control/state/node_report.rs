@@ -201,6 +201,7 @@ fn client_probe(
         failure: failure.map(|failure| failure.kind),
         answered_at: probe.answered_run.map(|began| clock.at(began)),
         fails_after_ms: Some(time_to_fail.as_millis().try_into().unwrap_or(u32::MAX)),
+        inherited: false,
     })
 }
 

@@ -18,6 +18,8 @@ pub struct ClientProbe {
     pub probes: Vec<Probe>,
     /// The lines run together, with the largest value that any of them has for each option.
     pub timing: ClientProbeTiming,
+    /// Whether any line has `failover`, with which a master switches over while the probe fails on the other nodes.
+    pub failover: bool,
 }
 
 /// The options `interval`, `timeout` and `fall` of a `client_probe`.
