@@ -108,8 +108,8 @@ pub enum InvalidProbe {
     Surplus(String),
     /// A word in a `client_probe` line is neither an argument nor an option.
     #[error(
-        "unexpected argument `{0}`; the options are `interval`, `timeout` and `fall`, and after a URL also `status`, \
-         `host`, `contains` and `ca_file`"
+        "unexpected argument `{0}`; the options are `interval`, `timeout`, `fall` and `failover`, and after a URL \
+         also `status`, `host`, `contains` and `ca_file`"
     )]
     UnknownClientOption(String),
     /// The `interval` or `timeout` of a `client_probe` is malformed or out of range.
@@ -133,9 +133,15 @@ pub enum InvalidProbe {
         quoted(.0)
     )]
     Fall(String),
-    /// `interval`, `timeout` or `fall` occurs twice in a `client_probe` line.
+    /// `interval`, `timeout`, `fall` or `failover` occurs twice in a `client_probe` line.
     #[error("`{0}` is given twice; remove one of them")]
-    RepeatedTiming(String),
+    RepeatedClientOption(String),
+    /// The `probe` of a `vrrp_script` has `failover`.
+    #[error(
+        "`failover` is an option of `client_probe` only; a failed `vrrp_script` already acts on the instances that \
+         track it, so remove the option"
+    )]
+    FailoverInScript,
 }
 
 fn quoted(value: &str) -> String {

@@ -25,4 +25,6 @@ pub(super) use self::sync_group::SyncGroupDraft;
 pub(super) use self::takeover::{FenceDraft, LeaseDraft, ServiceDraft, ServiceEntry, TakeoverDraft};
 pub(super) use self::track::{MembersDraft, TrackDrafts, TrackGroupDraft};
 pub(super) use self::virtual_server::{Commands, ServerDraft};
-pub(super) use self::vrrp_instance::{AuthType, HmacDraft, InstanceDraft, OwnInterfaceOptions};
+pub(super) use self::vrrp_instance::{
+    AuthType, ClientProbeLine, HmacDraft, InstanceDraft, OwnInterfaceOptions,
+};

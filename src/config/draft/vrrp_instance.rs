@@ -104,7 +104,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) reset_connections: bool,
     pub(crate) fast_handover: Option<bool>,
     pub(crate) drain_connections: Option<Duration>,
-    pub(crate) client_probes: Vec<(Probe, ClientProbeTiming)>,
+    pub(crate) client_probes: Vec<ClientProbeLine>,
     /// Whether the block lists any VIP, even on a line that was rejected.
     pub(crate) lists_vips: bool,
     pub(crate) vmac_xmit_base: Option<Position>,
@@ -192,4 +192,13 @@ impl HmacDraft {
     pub(crate) fn has_key(&self, id: u8) -> bool {
         self.keys.iter().any(|key| key.id == id)
     }
+}
+
+/// A valid `client_probe` line.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientProbeLine {
+    pub(crate) probe: Probe,
+    pub(crate) timing: ClientProbeTiming,
+    /// The position of the option `failover`, if the line has it.
+    pub(crate) failover: Option<Position>,
 }

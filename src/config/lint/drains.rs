@@ -37,7 +37,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             );
             add("drain-without-routes", text);
         }
-        if let Some(check) = role_check(instance, model) {
+        if let Some(check) = model.role_checks.tracked_by(instance) {
             let text = format!(
                 "`{name}` tracks `{check}`, which has `selects_role`, but a drain keeps clients on the node that has \
                  lost the role; remove `drain_connections` from this instance"
@@ -91,13 +91,4 @@ fn omitted_connections(instance: &VrrpInstance, scope: &DrainScope) -> Option<St
         "`drain_connections` of `{name}` does not cover the VIP {}, which is not on the instance's interface",
         elsewhere.prefix.address()
     ))
-}
-
-/// Returns the name of a tracked script or file that has `selects_role`.
-fn role_check<'m>(instance: &'m VrrpInstance, model: &Model) -> Option<&'m str> {
-    let roles = &model.role_checks;
-    let script =
-        instance.track_scripts.iter().map(|script| &script.name).find(|name| roles.scripts.contains(*name));
-    let file = instance.track_files.iter().map(|file| &file.name).find(|name| roles.files.contains(*name));
-    script.or(file).map(String::as_str)
 }

@@ -1,6 +1,7 @@
 //! Turns the parsed configuration into the validated model: applies defaults and checks consistency within
 //! and between blocks. Individual values have already been validated.
 
+mod client_probes;
 mod conflict;
 mod etcd_access;
 mod fast_handover;

@@ -4,16 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use vrrpd_model::config::{
-    AnnounceLimits, ClientProbe, ClientProbeTiming, DynamicInterfaces, Model, VrrpInstance,
-};
+use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
 use vrrpd_model::units::IfName;
 
 use super::global_scripts::ConfiguredBlocks;
 use super::shrinking_drain::ShrinkingDrain;
 use super::{
-    conflict, fast_handover, fifos, global_scripts, instance, links, scripts, statics, sync_daemon,
-    sync_group, takeover, tls_client, virtual_server,
+    client_probes, conflict, fast_handover, fifos, global_scripts, instance, links, scripts, statics,
+    sync_daemon, sync_group, takeover, tls_client, virtual_server,
 };
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, InstanceDraft, NotifyDraft, SyncGroupDraft, TrackGroupDraft, values};
@@ -67,7 +65,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     check_track_groups(&track_groups, &instances, context);
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
     let polled = polled_interfaces(&instances, all_polled);
-    let client_probes = take_client_probes(&mut instances);
+    let client_probe_lines = client_probes::take_from_instances(&mut instances);
     let CompletedInstances { mut instances, with_rejected_vips } =
         complete_instances(instances, &usable_scripts, &global, context);
 
@@ -125,7 +123,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         checks_without_script.clear();
     }
 
-    let base = BaseModel::new(Model {
+    let mut model = Model {
         global,
         scripts,
         omitted_scripts,
@@ -138,7 +136,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         linkbeats,
         announce_limits,
         instances,
-        client_probes,
+        client_probes: Vec::new(),
         instances_with_rejected_vips: with_rejected_vips,
         sync_groups,
         takeovers,
@@ -149,7 +147,10 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         virtual_server_groups,
         virtual_servers: Vec::new(),
         allowed_lints: Default::default(),
-    });
+    };
+    model.client_probes = client_probes::complete(client_probe_lines, &model, context);
+
+    let base = BaseModel::new(model);
     ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
 }
 
@@ -181,23 +182,6 @@ fn polled_interfaces(instances: &[InstanceDraft], all_polled: bool) -> Vec<IfNam
         }
     }
     polled
-}
-
-fn take_client_probes(instances: &mut [InstanceDraft]) -> Vec<ClientProbe> {
-    let mut client_probes = Vec::new();
-    for draft in instances {
-        let (probes, timings): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut draft.client_probes).into_iter().unzip();
-        if let Some(timing) = timings.into_iter().reduce(ClientProbeTiming::max) {
-            client_probes.push(ClientProbe {
-                instance: draft.name.value.clone(),
-                probes,
-                timing,
-                failover: false,
-            });
-        }
-    }
-    client_probes
 }
 
 struct CompletedInstances {

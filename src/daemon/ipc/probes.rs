@@ -5,6 +5,7 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
+use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
@@ -122,10 +123,36 @@ fn tracked_checks(model: &Model) -> Vec<VrrpScript> {
     tracked.filter(|script| !script.probes().is_empty()).cloned().collect()
 }
 
-/// Hashes all settings of a check or a client probe. The result is the same in another version unless that has other
+/// A check or a client probe.
+pub(crate) trait Keyed {
+    /// Returns the settings whose change invalidates the results so far.
+    fn keyed_settings(&self) -> impl Serialize;
+}
+
+impl Keyed for VrrpScript {
+    fn keyed_settings(&self) -> impl Serialize {
+        self
+    }
+}
+
+impl<T: Keyed> Keyed for Arc<T> {
+    fn keyed_settings(&self) -> impl Serialize {
+        T::keyed_settings(self)
+    }
+}
+
+impl Keyed for ClientProbe {
+    fn keyed_settings(&self) -> impl Serialize {
+        // `failover` changes only what is done with the results.
+        let Self { instance, probes, timing, failover: _ } = self;
+        (instance, probes, timing)
+    }
+}
+
+/// Hashes the settings of a check or a client probe. The result is the same in another version unless that has other
 /// settings.
-pub(crate) fn key_of(settings: &impl Serialize) -> ProbeKey {
-    ProbeKey(stable_hash(postcard::to_stdvec(settings).unwrap_or_default()))
+pub(crate) fn key_of(probe: &impl Keyed) -> ProbeKey {
+    ProbeKey(stable_hash(postcard::to_stdvec(&probe.keyed_settings()).unwrap_or_default()))
 }
 
 /// The VRRP process's end of the socket.
@@ -176,6 +203,7 @@ fn sanitized(report: ProbeReport) -> ProbeReport {
 #[cfg(test)]
 mod tests {
     use vrrpd_config::{Request, read};
+    use vrrpd_model::config::ClientProbeTiming;
 
     use super::*;
 
@@ -205,6 +233,18 @@ mod tests {
         let ProbeReport::Check(result) = report else { panic!("{report:?}") };
         let cause = result.output.unwrap();
         assert!(result.at <= kernel::now() && cause.len() < 500 && !cause.contains('\n'), "{cause}");
+    }
+
+    #[test]
+    fn failover_does_not_change_the_key_of_a_client_probe() {
+        let probes = checks("vrrp_script port {\nprobe tcp 192.0.2.1:80\n}\n")[0].probes().to_vec();
+        let plain =
+            ClientProbe { instance: "web".to_owned(), probes, timing: Default::default(), failover: false };
+        assert_eq!(key_of(&plain), key_of(&ClientProbe { failover: true, ..plain.clone() }));
+
+        let timing = ClientProbeTiming::new(None, None, Some(1));
+        assert_ne!(key_of(&plain), key_of(&ClientProbe { timing, ..plain.clone() }));
+        assert_ne!(key_of(&plain), key_of(&ClientProbe { probes: Vec::new(), ..plain.clone() }));
     }
 
     #[test]

@@ -60,6 +60,7 @@ const OTHERS: &[&str] = &[
     "%eth0",
     "status ",
     "contains ",
+    " failover",
 ];
 
 pub(crate) fn dictionary() -> String {

@@ -3,9 +3,9 @@
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
-use vrrpd_model::config::ClientProbeTiming;
+use vrrpd_model::text::nearest;
 
-use super::timing::TimingOptions;
+use super::client_options::ClientOptions;
 use crate::invalid_probe::InvalidProbe;
 use crate::keyword::line::{Line, Rejected};
 use crate::keyword::script::located_words;
@@ -21,7 +21,7 @@ pub(super) struct Arguments {
     /// Position of the last word that was read, where a missing argument is reported.
     last: Position,
     /// `None` in a `probe` line, whose timing is that of its block.
-    timing: Option<TimingOptions>,
+    client_options: Option<ClientOptions>,
 }
 
 impl Arguments {
@@ -43,32 +43,47 @@ impl Arguments {
         let locate =
             |(at, word): (usize, String)| Word { text: word.into(), position: text.position.plus(at) };
         let words: Vec<Word> = words.into_iter().map(locate).collect();
-        Ok(Self { rest: words.into_iter().peekable(), last: line.position(), timing: None })
+        Ok(Self { rest: words.into_iter().peekable(), last: line.position(), client_options: None })
     }
 
-    /// Accepts the timing options of a `client_probe` wherever an optional argument may stand.
-    pub(super) fn with_timing(self) -> Self {
-        Self { timing: Some(TimingOptions::default()), ..self }
+    /// Accepts the options of a `client_probe` wherever an optional argument may stand.
+    pub(super) fn with_client_options(self) -> Self {
+        Self { client_options: Some(ClientOptions::default()), ..self }
     }
 
-    /// Returns the timing that the options so far have set.
-    pub(super) fn into_timing(self) -> ClientProbeTiming {
-        self.timing.unwrap_or_default().into_timing()
+    /// Returns the options of a `client_probe` that have been parsed so far.
+    pub(super) fn into_client_options(self) -> ClientOptions {
+        self.client_options.unwrap_or_default()
     }
 
     fn next(&mut self) -> Option<Word> {
         self.rest.next().inspect(|word| self.last = word.position)
     }
 
-    /// Returns the next argument, if there is one. The timing options before it are parsed and skipped.
+    /// Returns the next argument, if there is one. The options of a `client_probe` before it are parsed and skipped.
     pub(super) fn optional(&mut self) -> Result<Option<Word>, Rejected> {
         while let Some(word) = self.next() {
-            let Some(timing) = self.timing.as_mut().filter(|_| TimingOptions::NAMES.contains(&&*word)) else {
-                return Ok(Some(word));
+            let is_failover = &*word == ClientOptions::FAILOVER;
+            let Some(options) = &mut self.client_options else {
+                return if is_failover {
+                    Err(invalid(&word, InvalidProbe::FailoverInScript))
+                } else {
+                    Ok(Some(word))
+                };
             };
-            let value = self.rest.next();
-            let result = timing.set(&word, value.as_deref().unwrap_or_default());
-            result.map_err(|error| invalid(value.as_ref().unwrap_or(&word), error))?;
+
+            if is_failover {
+                options.set_failover(word.position).map_err(|error| invalid(&word, error))?;
+            } else if ClientOptions::TIMING.contains(&&*word) {
+                let value = self.rest.next();
+                let result = options.set_timing(&word, value.as_deref().unwrap_or_default());
+                result.map_err(|error| invalid(value.as_ref().unwrap_or(&word), error))?;
+            } else if let Some(meant) = nearest(&word, [ClientOptions::FAILOVER]) {
+                // The caller would report it as an invalid record type or address.
+                return Err(mistyped(&word, InvalidProbe::UnknownOption(word.to_string()), Some(meant)));
+            } else {
+                return Ok(Some(word));
+            }
         }
         Ok(None)
     }

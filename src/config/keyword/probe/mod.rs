@@ -5,6 +5,7 @@
 
 mod arguments;
 mod client;
+mod client_options;
 mod dns;
 mod endpoint;
 mod http;
@@ -12,7 +13,6 @@ mod kind;
 mod ping;
 #[cfg(test)]
 mod tests;
-mod timing;
 
 pub(super) use self::client::parse as parse_client_probe;
 pub(super) use self::kind::parse;

@@ -2,7 +2,7 @@
 
 use vrrpd_model::config::{HttpProbe, Probe};
 
-use super::timing::TimingOptions;
+use super::client_options::ClientOptions;
 use crate::tests::{VALID, on_fake_host, reading, request};
 use crate::{Level, Reading, Request, format, read};
 
@@ -313,7 +313,7 @@ fn an_invalid_timing_is_reported_with_its_range() {
         ("fall 0", "from 1 to 100 after `fall`"),
         ("fall 1.5", "from 1 to 100"),
         ("fall 2 fall 3", "`fall` is given twice"),
-        ("rise 2", "the options are `interval`, `timeout` and `fall`"),
+        ("rise 2", "the options are `interval`, `timeout`, `fall` and `failover`"),
     ] {
         for probe in ["tcp 192.0.2.1:80", "http://192.0.2.1/"] {
             let (reading, printed) =
@@ -328,7 +328,7 @@ fn an_invalid_timing_is_reported_with_its_range() {
 fn an_invalid_client_probe_fails_the_check_and_is_ignored_at_a_start() {
     let mistakes = MISTAKES.iter().map(|(arguments, ..)| *arguments).filter(|arguments| {
         !arguments.contains('{')
-            && !TimingOptions::NAMES.iter().any(|name| arguments.contains(&format!(" {name} ")))
+            && !ClientOptions::TIMING.iter().any(|name| arguments.contains(&format!(" {name} ")))
     });
     for arguments in mistakes.chain(["ping 192.0.2.1 dev absent0", "tcp [fe80::1%absent0]:80"]) {
         let (reading, printed) =
@@ -351,4 +351,97 @@ fn the_error_of_a_client_probe_does_not_publish_the_query() {
         let messages: Vec<String> = reading.diagnostics().map(|one| one.public_message()).collect();
         assert!(!messages.is_empty() && !messages.concat().contains("hunter2"), "{messages:?}");
     }
+}
+
+const NODES: &str = "global_defs {\nmetrics 192.0.2.11:9165\nnodes 192.0.2.11:9165 192.0.2.12:9165\n}\n";
+
+/// Returns a configuration with `nodes`, whose instance has `client_probe` with these arguments.
+fn with_nodes(arguments: &str) -> String {
+    NODES.to_owned() + &VALID.replace("@@", &format!("client_probe {arguments}"))
+}
+
+#[test]
+fn every_kind_of_client_probe_takes_failover_among_its_options() {
+    for (lines, probes, failover) in [
+        ("tcp 192.0.2.1:80", "tcp 192.0.2.1:80", false),
+        ("tcp 192.0.2.1:80 failover", "tcp 192.0.2.1:80", true),
+        ("tcp 192.0.2.1:80 fall 2 failover timeout 1", "tcp 192.0.2.1:80", true),
+        ("http://192.0.2.1/ failover status 301", "http://192.0.2.1/ status 301", true),
+        ("https://192.0.2.1/ host a failover", "https://192.0.2.1/ host a", true),
+        ("https://192.0.2.1/ host failover", "https://192.0.2.1/ host failover", false),
+        ("http://192.0.2.1/ contains failover", "http://192.0.2.1/ contains \"failover\"", false),
+        ("dns 192.0.2.1 example.com failover", "dns 192.0.2.1 example.com", true),
+        ("dns 192.0.2.1 example.com failover TXT", "dns 192.0.2.1 example.com TXT", true),
+        ("ping 192.0.2.1 failover 192.0.2.2", "ping 192.0.2.1 192.0.2.2", true),
+        ("ping ::1\nclient_probe ping ::2 failover\nclient_probe ping ::3", "ping ::1", true),
+    ] {
+        let (reading, problems) = on_fake_host(&with_nodes(lines));
+        assert_eq!(problems, "", "{lines}");
+        let client_probe = &reading.for_start().unwrap().client_probes[0];
+        assert_eq!(
+            (client_probe.probes[0].line().as_str(), client_probe.failover),
+            (probes, failover),
+            "{lines}"
+        );
+    }
+}
+
+#[test]
+fn a_mistake_in_failover_is_explained_for_every_kind_of_probe() {
+    for probe in ["tcp 192.0.2.1:80", "http://192.0.2.1/", "dns 192.0.2.1 example.com", "ping 192.0.2.1"] {
+        for (options, expected) in [
+            ("failovr", "did you mean `failover`?"),
+            ("fail_over", "did you mean `failover`?"),
+            ("Failover", "did you mean `failover`?"),
+            ("failover failover", "`failover` is given twice"),
+        ] {
+            let (_, printed) = on_fake_host(&with_nodes(&format!("{probe} {options}")));
+            assert!(printed.contains(expected), "{probe} {options}: {printed}");
+        }
+
+        let (reading, printed) = on_fake_host(&file(&format!("probe {probe} failover")));
+        assert!(printed.contains("`failover` is an option of `client_probe` only"), "{probe}: {printed}");
+        assert_fatal(reading, probe);
+    }
+}
+
+#[test]
+fn failover_that_cannot_work_fails_the_check_and_is_ignored_at_a_start() {
+    const ROLE: &str = "vrrp_script role {\nprobe tcp 127.0.0.1:80\nselects_role\n}\n";
+    const TRACK: &str = "track_script {\nrole\n}";
+    let plain = with_nodes("tcp 192.0.2.1:80 failover");
+    let with_other = |lines: &str| {
+        format!(
+            "{ROLE}{plain}vrrp_instance other {{\ninterface eth0\nvirtual_router_id 77\n\
+             virtual_ipaddress {{\n192.0.2.77\n}}\n{lines}\n}}\n"
+        )
+    };
+    let group = |lines: &str| format!("vrrp_sync_group both {{\ngroup {{\nVI_1\nother\n}}\n{lines}\n}}\n");
+    let takeover = |name: &str| {
+        format!(
+            "vrrp_service app {{\nagent /bin/check\nparams {{\ndevice /dev/sdb\n}}\n}}\n\
+             vrrp_takeover {name} {{\nservices {{\napp\n}}\n}}\n"
+        )
+    };
+
+    for (text, reason) in [
+        (plain.replace(NODES, ""), "without `nodes`"),
+        (plain.replace("metrics", "control off\nmetrics"), "with `control off`"),
+        (plain.clone() + &takeover("VI_1"), "`vrrp_takeover VI_1` applies to `VI_1`"),
+        (with_other("") + &group("") + &takeover("both"), "`vrrp_takeover both` applies to `VI_1`"),
+        (ROLE.to_owned() + &plain.replace("failover", &format!("failover\n{TRACK}")), "`VI_1` tracks `role`"),
+        (with_other("") + &group(TRACK), "`VI_1` tracks `role`"),
+        (with_other(TRACK) + &group(""), "the sync group `both` moves as a whole: `other` tracks `role`"),
+    ] {
+        let (reading, printed) = on_fake_host(&text);
+        assert!(printed.contains(&format!("`failover` is ignored, because {reason}")), "{reason}: {printed}");
+        assert!(reading.diagnostics().any(|one| one.fails_check() && one.rejects_reload()), "{reason}");
+
+        let model = reading.for_start().unwrap_or_else(|_| panic!("{reason}: {printed}"));
+        assert_eq!(model.instances[0].name, "VI_1");
+        assert!(!model.client_probes[0].failover, "{reason}");
+    }
+
+    let (reading, printed) = on_fake_host(&(with_other(TRACK) + &takeover("other")));
+    assert!(reading.for_start().unwrap().client_probes[0].failover, "{printed}");
 }
