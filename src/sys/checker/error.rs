@@ -70,6 +70,7 @@ impl From<TlsError> for ProbeError {
         match error {
             TlsError::Protocol(_)
             | TlsError::Certificate(_)
+            | TlsError::Defect(_)
             | TlsError::ClosedInHandshake
             | TlsError::Transport(_) => Self::Server(error.to_string()),
             TlsError::Setup(_) | TlsError::Nul | TlsError::File { .. } | TlsError::ServerName(_) => {

@@ -117,6 +117,11 @@ impl TlsServer {
         let mut openssl = Program::new("openssl");
         let made = openssl.args(make.split(' ')).current_dir(&directory).stderr(Stdio::null()).status();
         assert!(made.expect("openssl is installed").success());
+        Self::serve(directory, options).await
+    }
+
+    /// Starts a server with the files `key` and `cert` in `directory`.
+    pub(super) async fn serve(directory: TempDir, options: &[&str]) -> Self {
         let serve = "s_server -accept 127.0.0.1:0 -www -cert cert -key key -cert2 cert -key2 key";
         let mut command = Command::new("openssl");
         command.args(serve.split(' ')).args(options).current_dir(&directory).kill_on_drop(true);

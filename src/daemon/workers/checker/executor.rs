@@ -45,7 +45,7 @@ impl Executor {
                 self.tasks.spawn(id, run_check(set, *timeout));
             }
             Job::Client(probes, timeout, closing) => {
-                let set = ProbeSet::new(probes, *closing, &mut self.probe_tls);
+                let set = ProbeSet::of_client(probes, *closing, &mut self.probe_tls);
                 self.tasks.spawn(id, run_client_probe(set, *timeout));
             }
         }

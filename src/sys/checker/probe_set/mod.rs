@@ -34,6 +34,16 @@ use super::tls_cache::TlsCache;
 pub struct ProbeSet {
     entries: Vec<Entry>,
     closing: Closing,
+    purpose: Purpose,
+}
+
+/// What the result of a probe must show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    /// That a service runs. Another node often has the same certificate, so a failover would not cure a defect.
+    Check,
+    /// That clients are served, which they are not if they reject the certificate.
+    Client,
 }
 
 #[derive(Debug)]
@@ -52,7 +62,13 @@ impl ProbeSet {
             tls: tls.cache_for(probe),
             trace: Trace::default(),
         };
-        Self { entries: probes.iter().map(entry).collect(), closing }
+        Self { entries: probes.iter().map(entry).collect(), closing, purpose: Purpose::Check }
+    }
+
+    /// Like [`Self::new`], for the lines of a client probe. They check a certificate's dates and name even without
+    /// `ca_file`.
+    pub fn of_client(probes: &[Probe], closing: Closing, tls: &mut ProbeTls) -> Self {
+        Self { purpose: Purpose::Client, ..Self::new(probes, closing, tls) }
     }
 
     /// Runs all probes concurrently, for at most `timeout`. Needs a runtime with I/O and time. Dropping the future
@@ -64,7 +80,7 @@ impl ProbeSet {
         let deadline = Deadline::after(timeout);
         let mut results = FuturesOrdered::new();
         for entry in &self.entries {
-            results.push_back(entry.run(self.closing, deadline));
+            results.push_back(entry.run(self.purpose, self.closing, deadline));
         }
         while let Some(result) = results.next().await {
             result?;
@@ -79,12 +95,14 @@ impl ProbeSet {
 }
 
 impl Entry {
-    async fn run(&self, closing: Closing, deadline: Deadline) -> Result<(), ProbeFailure> {
+    async fn run(&self, purpose: Purpose, closing: Closing, deadline: Deadline) -> Result<(), ProbeFailure> {
         let trace = &self.trace;
         trace.clear();
         let result = match &self.probe {
             Probe::Tcp(endpoint) => connection::open(endpoint, closing, deadline, trace).await.map(drop),
-            Probe::Http(http) => request::fetch(http, self.tls.as_ref(), closing, deadline, trace).await,
+            Probe::Http(http) => {
+                request::fetch(http, self.tls.as_ref(), purpose, closing, deadline, trace).await
+            }
             Probe::Dns(dns) => lookup::query(dns, deadline, trace).await,
             Probe::Ping(ping) => echo::ping(ping, deadline, trace).await,
         };

@@ -6,6 +6,7 @@ use tokio::net::TcpStream;
 use vrrpd_model::config::{HttpProbe, ProbeHost};
 use vrrpd_model::units::any_bytes::bytes_of;
 
+use super::Purpose;
 use super::closing::Closing;
 use super::connection;
 use super::failure::Cause;
@@ -13,7 +14,7 @@ use super::response::Response;
 use super::trace::Trace;
 use crate::checker::deadline::Deadline;
 use crate::checker::dialogue::{Dialogue, run_dialogue_on};
-use crate::checker::tls::{TlsContext, TlsSession, Verification};
+use crate::checker::tls::{Inspection, TlsContext, TlsError, TlsSession, Verification};
 use crate::checker::tls_cache::TlsCache;
 use crate::checker::tls_dialogue::Tls;
 
@@ -21,17 +22,18 @@ use crate::checker::tls_dialogue::Tls;
 pub(super) async fn fetch(
     probe: &HttpProbe,
     tls: Option<&TlsCache>,
+    purpose: Purpose,
     closing: Closing,
     deadline: Deadline,
     trace: &Trace,
 ) -> Result<(), Cause> {
-    let Some(tls) = tls else { return attempt(probe, None, closing, deadline, trace).await };
+    let Some(tls) = tls else { return attempt(probe, None, purpose, closing, deadline, trace).await };
     let context = tls.context(deadline).await?;
-    let result = attempt(probe, Some(&context), closing, deadline, trace).await;
+    let result = attempt(probe, Some(&context), purpose, closing, deadline, trace).await;
     if matches!(result, Err(Cause::Error(_)))
         && let Some(renewed) = tls.renewed(&context, deadline).await
     {
-        return attempt(probe, Some(&renewed), closing, deadline, trace).await;
+        return attempt(probe, Some(&renewed), purpose, closing, deadline, trace).await;
     }
     result
 }
@@ -39,6 +41,7 @@ pub(super) async fn fetch(
 async fn attempt(
     probe: &HttpProbe,
     context: Option<&TlsContext>,
+    purpose: Purpose,
     closing: Closing,
     deadline: Deadline,
     trace: &Trace,
@@ -47,13 +50,7 @@ async fn attempt(
     let text = bytes_of(probe.contains.as_deref().unwrap_or_default());
     let mut response = Response::new(request(probe), &probe.status, &text);
     if let Some(context) = context {
-        let host = host(probe);
-        let server = without_port(&host);
-        // SNI must not be an address (RFC 6066, 3).
-        let name = server.parse::<IpAddr>().is_err().then_some(server);
-        let verification =
-            probe.ca_file.is_some().then_some(Verification { server, allows_partial_chain: true });
-        let session = TlsSession::new(context, name, verification)?;
+        let session = tls_session(probe, context, purpose)?;
         exchange(&mut stream, &mut Tls::new(session, &mut response, true), deadline).await?;
     } else {
         exchange(&mut stream, &mut response, deadline).await?;
@@ -62,6 +59,23 @@ async fn attempt(
         connection::drain(stream, deadline).await;
     }
     response.result()
+}
+
+fn tls_session(probe: &HttpProbe, context: &TlsContext, purpose: Purpose) -> Result<TlsSession, TlsError> {
+    let host = host(probe);
+    let server = without_port(&host);
+    // SNI must not be an address (RFC 6066, 3).
+    let name = server.parse::<IpAddr>().is_err().then_some(server);
+    if probe.ca_file.is_some() {
+        return TlsSession::new(context, name, Some(Verification { server, allows_partial_chain: true }));
+    }
+
+    let mut session = TlsSession::new(context, name, None)?;
+    if purpose == Purpose::Client {
+        // Without `host`, the name that clients use is unknown.
+        session.inspect_certificate(Inspection::new(probe.host.is_some().then_some(server)));
+    }
+    Ok(session)
 }
 
 async fn exchange(
@@ -106,5 +120,7 @@ fn without_port(host: &str) -> &str {
     }
 }
 
+#[cfg(test)]
+mod certificate_tests;
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,8 @@ use std::io;
 
 use openssl::error::{Error, ErrorStack};
 
+use super::inspection::CertificateDefect;
+
 /// Why a TLS client could not be set up, or why its connection failed.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
@@ -25,6 +27,9 @@ pub enum TlsError {
     /// The server's certificate failed verification; contains OpenSSL's error text.
     #[error("TLS: certificate verification failed: {0}")]
     Certificate(String),
+    /// The server's certificate has wrong dates or names.
+    #[error("TLS: {0}")]
+    Defect(#[from] CertificateDefect),
     #[error("closed the connection during the TLS handshake")]
     ClosedInHandshake,
     /// The connection that carries the TLS session failed.

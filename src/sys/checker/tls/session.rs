@@ -10,6 +10,7 @@ use openssl::x509::X509VerifyResult;
 
 use super::context::TlsContext;
 use super::error::{TlsError, first_reason};
+use super::inspection::{CertificateDefect, Inspection};
 use super::verification::Verification;
 
 /// The client side of a TLS connection. The caller moves its records to and from the server.
@@ -17,6 +18,7 @@ use super::verification::Verification;
 pub(in crate::checker) struct TlsSession {
     stream: SslStream<Buffers>,
     verifies: bool,
+    inspection: Option<Inspection>,
 }
 
 /// The result of one TLS operation.
@@ -54,7 +56,12 @@ impl TlsSession {
             }
         }
         let stream = SslStream::new(ssl, Buffers::default()).map_err(TlsError::setup)?;
-        Ok(Self { stream, verifies: verification.is_some() })
+        Ok(Self { stream, verifies: verification.is_some(), inspection: None })
+    }
+
+    /// Makes the handshake fail unless the server's certificate passes `inspection`.
+    pub(in crate::checker) fn inspect_certificate(&mut self, inspection: Inspection) {
+        self.inspection = Some(inspection);
     }
 
     /// Feeds bytes from the server into the session.
@@ -70,12 +77,20 @@ impl TlsSession {
     /// Continues the handshake. An error names the certificate's defect if that is the cause.
     pub(in crate::checker) fn handshake(&mut self) -> Result<Progress, TlsError> {
         let progress = self.step(|stream| stream.do_handshake().map(|()| 0));
-        progress.map_err(|error| match self.stream.ssl().verify_result() {
+        let progress = progress.map_err(|error| match self.stream.ssl().verify_result() {
             defect if self.verifies && defect != X509VerifyResult::OK => {
                 TlsError::Certificate(defect.error_string().to_owned())
             }
             _ => error,
-        })
+        })?;
+
+        if let Progress::Done(_) = progress
+            && let Some(inspection) = &self.inspection
+        {
+            let certificate = self.stream.ssl().peer_certificate().ok_or(CertificateDefect::Missing)?;
+            inspection.check(&certificate)?;
+        }
+        Ok(progress)
     }
 
     /// Decrypts application data from the server.

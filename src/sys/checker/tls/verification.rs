@@ -45,21 +45,31 @@ impl Verification<'_> {
 /// Returns whether the server's certificate has no DNS names, or one for `host`. Otherwise it sets the chain's error.
 fn check_dns_names(chain: &mut X509StoreContextRef, host: &str) -> bool {
     let Some(certificate) = chain.current_cert() else { return false };
-    let names = certificate.subject_alt_names();
-    if !names.is_some_and(|names| names.iter().any(|name| name.dnsname().is_some())) {
+    if !has_dns_names(certificate) {
         return true;
     }
-    let result = match_host(certificate, host).unwrap_or(X509VerifyResult::APPLICATION_VERIFICATION);
+    let result = match_server(certificate, host).unwrap_or(X509VerifyResult::APPLICATION_VERIFICATION);
     chain.set_error(result);
     result == X509VerifyResult::OK
 }
 
-/// Compares `host` with the certificate's DNS names. The openssl crate does that only as part of a verification, so
-/// this runs one in which the certificate itself is trusted.
-fn match_host(certificate: &X509Ref, host: &str) -> Result<X509VerifyResult, ErrorStack> {
+fn has_dns_names(certificate: &X509Ref) -> bool {
+    certificate.subject_alt_names().is_some_and(|names| names.iter().any(|name| name.dnsname().is_some()))
+}
+
+/// Compares a host name or IP address with the certificate's. The openssl crate does that only as part of a
+/// verification, so this runs one in which the certificate itself is trusted.
+pub(super) fn match_server(certificate: &X509Ref, server: &str) -> Result<X509VerifyResult, ErrorStack> {
     let mut parameters = X509VerifyParam::new()?;
     parameters.set_flags(X509VerifyFlags::PARTIAL_CHAIN)?;
-    parameters.set_host(host)?;
+    if !has_dns_names(certificate) {
+        parameters.set_hostflags(X509CheckFlags::ALWAYS_CHECK_SUBJECT);
+    }
+    match server.parse::<IpAddr>() {
+        Ok(address) => parameters.set_ip(address)?,
+        Err(_) => parameters.set_host(server)?,
+    }
+
     let mut store = X509StoreBuilder::new()?;
     store.set_param(&parameters)?;
     store.add_cert(certificate.to_owned())?;

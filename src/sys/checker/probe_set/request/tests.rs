@@ -92,7 +92,7 @@ fn https(server: &TlsServer, host: Option<&str>, ca_file: Option<&std::path::Pat
 }
 
 #[tokio::test]
-async fn certificate_is_verified_only_with_ca_file() {
+async fn a_check_verifies_the_certificate_only_with_ca_file() {
     let (server, other) = tokio::join!(TlsServer::start(&[]), TlsServer::start(&[]));
     let [own, foreign] = [&server, &other].map(|server| server.directory.path().join("cert"));
     let rejected = "failed: TLS: certificate verification failed:";

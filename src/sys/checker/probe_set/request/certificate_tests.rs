@@ -1,0 +1,142 @@
+//! Tests of what an `https` probe without `ca_file` requires of the server's certificate.
+
+use std::fs;
+use std::ops::Range;
+
+use openssl::asn1::Asn1Time;
+use openssl::ec::{EcGroup, EcKey};
+use openssl::hash::MessageDigest;
+use openssl::nid::Nid;
+use openssl::pkey::{PKey, Private};
+use openssl::x509::extension::{BasicConstraints, SubjectAlternativeName};
+use openssl::x509::{X509, X509Name};
+use vrrpd_model::config::Probe;
+use vrrpd_proto::track::FailureKind;
+
+use super::*;
+use crate::checker::probe_set::test_support::{endpoint, http, probe_set};
+use crate::checker::probe_set::{ProbeSet, ProbeTls};
+use crate::checker::test_support::{LONG, TlsServer};
+
+/// Validity periods, as years.
+const CURRENT: Range<u32> = 2020..2200;
+const PAST: Range<u32> = 2010..2020;
+const FUTURE: Range<u32> = 2190..2200;
+
+struct Identity {
+    key: PKey<Private>,
+    certificate: X509,
+}
+
+/// Without an issuer, the certificate is self-signed and has CA:TRUE, as with `openssl req -x509`.
+fn identity(common_name: &str, names: &[&str], years: Range<u32>, issuer: Option<&Identity>) -> Identity {
+    let curve = EcGroup::from_curve_name(Nid::X9_62_PRIME256V1).unwrap();
+    let key = PKey::from_ec_key(EcKey::generate(&curve).unwrap()).unwrap();
+    let mut subject = X509Name::builder().unwrap();
+    subject.append_entry_by_nid(Nid::COMMONNAME, common_name).unwrap();
+    let subject = subject.build();
+    let new_year = |year| Asn1Time::from_str_x509(&format!("{year}0101000000Z")).unwrap();
+
+    let mut builder = X509::builder().unwrap();
+    builder.set_version(2).unwrap();
+    builder.set_subject_name(&subject).unwrap();
+    builder.set_issuer_name(issuer.map_or(&*subject, |issuer| issuer.certificate.subject_name())).unwrap();
+    builder.set_not_before(&new_year(years.start)).unwrap();
+    builder.set_not_after(&new_year(years.end)).unwrap();
+    builder.set_pubkey(&key).unwrap();
+    if issuer.is_none() {
+        builder.append_extension(BasicConstraints::new().critical().ca().build().unwrap()).unwrap();
+    }
+
+    if !names.is_empty() {
+        let mut alternatives = SubjectAlternativeName::new();
+        for name in names {
+            match name.parse::<IpAddr>() {
+                Ok(_) => alternatives.ip(name),
+                Err(_) => alternatives.dns(name),
+            };
+        }
+        let extension = alternatives.build(&builder.x509v3_context(None, None)).unwrap();
+        builder.append_extension(extension).unwrap();
+    }
+
+    builder.sign(issuer.map_or(&key, |issuer| &issuer.key), MessageDigest::sha256()).unwrap();
+    Identity { key, certificate: builder.build() }
+}
+
+async fn serve(own: &Identity, issuer: Option<&Identity>) -> TlsServer {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("key"), own.key.private_key_to_pem_pkcs8().unwrap()).unwrap();
+    fs::write(directory.path().join("cert"), own.certificate.to_pem().unwrap()).unwrap();
+    let Some(issuer) = issuer else { return TlsServer::serve(directory, &[]).await };
+    fs::write(directory.path().join("chain"), issuer.certificate.to_pem().unwrap()).unwrap();
+    TlsServer::serve(directory, &["-cert_chain", "chain"]).await
+}
+
+/// Returns `ok` or the error of a client probe. The same line must pass in a `vrrp_script`.
+async fn run_as_client(server: &TlsServer, host: Option<&str>) -> String {
+    let probes = [Probe::Http(HttpProbe {
+        tls: true,
+        host: host.map(str::to_owned),
+        ..http(endpoint(&server.target))
+    })];
+    assert_eq!(probe_set(&probes).run(LONG).await, Ok(()), "{host:?}");
+
+    let client = ProbeSet::of_client(&probes, Closing::Normal, &mut ProbeTls::default());
+    let Err(failure) = client.run(LONG).await else { return "ok".to_owned() };
+    assert_eq!(failure.kind(), FailureKind::Response, "{failure}");
+    failure.to_string()
+}
+
+#[tokio::test]
+async fn a_client_probe_checks_the_dates() {
+    for (years, want) in [
+        (CURRENT, "ok"),
+        (PAST, "TLS: the certificate expired on Jan  1 00:00:00 2020 GMT"),
+        (FUTURE, "TLS: the certificate is not valid until Jan  1 00:00:00 2190 GMT"),
+    ] {
+        let server = serve(&identity("a.example", &[], years, None), None).await;
+        for host in [None, Some("a.example")] {
+            let found = run_as_client(&server, host).await;
+            assert!(found == want || (want != "ok" && found.contains(want)), "{host:?}: {found}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_probe_checks_the_name_only_with_host() {
+    let names = ["a.example", "*.b.example", "192.0.2.1", "2001:db8::1", "c.example"];
+    let issuer = identity("issuer", &[], CURRENT, None);
+    for issuer in [None, Some(&issuer)] {
+        let server = serve(&identity("subject.example", &names, CURRENT, issuer), None).await;
+        assert_eq!(run_as_client(&server, None).await, "ok");
+        for host in ["a.example", "A.Example.:8443", "www.b.example", "192.0.2.1:8443", "[2001:db8::1]:8443"]
+        {
+            assert_eq!(run_as_client(&server, Some(host)).await, "ok", "{host}");
+        }
+
+        for host in ["b.example", "x.www.b.example", "subject.example", "192.0.2.2"] {
+            let want = format!(
+                "not valid for {host} but for a.example, *.b.example, 192.0.2.1, 2001:db8::1 and 1 more"
+            );
+            let found = run_as_client(&server, Some(host)).await;
+            assert!(found.contains(&want), "{found}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_names_of_a_certificate_are_escaped() {
+    let server = serve(&identity("a\n\x1b[2J", &[], CURRENT, None), None).await;
+    let found = run_as_client(&server, Some("b.example")).await;
+    assert!(found.contains("but for CN=a") && !found.contains(char::is_control), "{found:?}");
+}
+
+#[tokio::test]
+async fn a_client_probe_ignores_an_expired_certificate_in_the_chain() {
+    let issuer = identity("issuer", &[], PAST, None);
+    let server = serve(&identity("a.example", &["a.example"], CURRENT, Some(&issuer)), Some(&issuer)).await;
+    for host in [None, Some("a.example")] {
+        assert_eq!(run_as_client(&server, host).await, "ok");
+    }
+}

@@ -1,0 +1,112 @@
+//! The checks of a server's certificate that need no CA: its dates and its names.
+
+use std::net::IpAddr;
+
+use openssl::asn1::Asn1Time;
+use openssl::error::ErrorStack;
+use openssl::nid::Nid;
+use openssl::x509::{GeneralNameRef, X509Ref};
+use openssl_sys::{X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH};
+
+use super::error::TlsError;
+use super::verification::match_server;
+
+/// Maximum number of a certificate's names in a message.
+const MAX_LISTED_NAMES: usize = 4;
+
+/// Finds the defects for which every client rejects a certificate, whichever CAs it trusts.
+///
+/// It ignores the other certificates that the server sends. A client with another path to a root does not use them, so
+/// they may have expired.
+#[derive(Clone, Debug)]
+pub(in crate::checker) struct Inspection {
+    server: Option<String>,
+}
+
+/// Why clients reject a server's certificate, with the remedy.
+#[derive(Debug, thiserror::Error)]
+pub enum CertificateDefect {
+    #[error("the server sent no certificate")]
+    Missing,
+    #[error("the certificate has a malformed date (replace the certificate)")]
+    MalformedDate,
+    #[error("the certificate expired on {0} (renew it, and reload the service)")]
+    Expired(String),
+    #[error("the certificate is not valid until {0} (check the clocks of this node and of the issuer)")]
+    NotYetValid(String),
+    #[error("the certificate is not valid for {server} but for {names} (replace it, or correct `host`)")]
+    OtherName { server: String, names: String },
+}
+
+impl Inspection {
+    /// `server` is the host name or IP address that the certificate must have. Without it, only the dates are checked.
+    pub(in crate::checker) fn new(server: Option<&str>) -> Self {
+        Self { server: server.map(str::to_owned) }
+    }
+
+    pub(super) fn check(&self, certificate: &X509Ref) -> Result<(), TlsError> {
+        check_dates(certificate)?;
+        match &self.server {
+            Some(server) => check_name(certificate, server),
+            None => Ok(()),
+        }
+    }
+}
+
+fn check_dates(certificate: &X509Ref) -> Result<(), TlsError> {
+    let now = Asn1Time::days_from_now(0).map_err(TlsError::setup)?;
+    let (start, end) = (certificate.not_before(), certificate.not_after());
+    let malformed = |_: ErrorStack| CertificateDefect::MalformedDate;
+
+    if end.compare(&now).map_err(malformed)?.is_lt() {
+        return Err(CertificateDefect::Expired(end.to_string()).into());
+    }
+    if start.compare(&now).map_err(malformed)?.is_gt() {
+        return Err(CertificateDefect::NotYetValid(start.to_string()).into());
+    }
+    Ok(())
+}
+
+fn check_name(certificate: &X509Ref, server: &str) -> Result<(), TlsError> {
+    let result = match_server(certificate, server).map_err(|_| TlsError::ServerName(server.to_owned()))?;
+    // Whether a client accepts any other defect depends on its settings.
+    if matches!(result.as_raw(), X509_V_ERR_HOSTNAME_MISMATCH | X509_V_ERR_IP_ADDRESS_MISMATCH) {
+        return Err(CertificateDefect::OtherName {
+            server: server.to_owned(),
+            names: list_names(certificate),
+        }
+        .into());
+    }
+    Ok(())
+}
+
+/// Lists the certificate's host names and addresses, or else its common name.
+fn list_names(certificate: &X509Ref) -> String {
+    let alternatives = certificate.subject_alt_names();
+    let names: Vec<String> = alternatives.iter().flatten().filter_map(name_or_address).collect();
+    match names.split_at_checked(MAX_LISTED_NAMES) {
+        Some((listed, others)) if !others.is_empty() => {
+            format!("{} and {} more", listed.join(", "), others.len())
+        }
+        _ if names.is_empty() => describe_common_name(certificate),
+        _ => names.join(", "),
+    }
+}
+
+fn name_or_address(name: &GeneralNameRef) -> Option<String> {
+    let Some(bytes) = name.ipaddress() else { return name.dnsname().map(str::to_owned) };
+    let address = match <[u8; 4]>::try_from(bytes) {
+        Ok(v4) => IpAddr::from(v4),
+        Err(_) => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
+    };
+    Some(address.to_string())
+}
+
+fn describe_common_name(certificate: &X509Ref) -> String {
+    match certificate.subject_name().entries_by_nid(Nid::COMMONNAME).next() {
+        Some(entry) => {
+            format!("CN={}, without a subjectAltName", String::from_utf8_lossy(entry.data().as_slice()))
+        }
+        None => "no name at all".to_owned(),
+    }
+}
