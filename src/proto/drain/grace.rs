@@ -14,7 +14,7 @@ pub(crate) enum Health {
     /// All links are up, and the latest run of each check has passed.
     #[default]
     Healthy,
-    /// A link is down or a check fails, which may end at any moment.
+    /// A link is down, a check fails or the source address is missing, which may end at any moment.
     Failing,
     /// The failure is deliberate or certain, like that of a tracked file or process.
     Lost,

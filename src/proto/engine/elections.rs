@@ -901,7 +901,8 @@ impl Elections {
 
     fn own_health(&self, slot: Slot, cx: &Environment<'_>) -> Health {
         let host = self.assessor(cx).host_view(slot);
-        self.impairments.health(self.instances.id(slot), &cx.model.role_checks, &host)
+        let family = self.instances[slot].settings().family;
+        self.impairments.health(cx.now, self.instances.id(slot), family, &cx.model.role_checks, &host)
     }
 
     fn inquire_if_due(&mut self, slot: Slot, cx: &mut Environment<'_>) {

@@ -1,12 +1,18 @@
 //! Records since when each instance has had each of its faults and priority penalties.
 
+use std::time::Duration;
+
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::RoleChecks;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Family, Instant};
 
 use crate::drain::Health;
 use crate::engine::assess::{Contribution, HostView, Tracked};
 use crate::vrrp::{Fault, HiccupCause, InstanceId};
+
+/// How long an IPv6 instance without a source address counts as healthy. After a link flap, the kernel reports the new
+/// link-local address only when duplicate address detection has ended, which takes up to 2 s.
+const ADDRESS_DETECTION_TIME: Duration = Duration::from_secs(3);
 
 /// The origin of an instance's fault or priority penalty.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +38,7 @@ impl Impairment {
         matches!(&self.source, Source::Tracked(tracked) if tracked.is_role_check(roles))
     }
 
-    fn health(&self, roles: &RoleChecks, host: &HostView<'_>) -> Health {
+    fn health(&self, now: Instant, family: Family, roles: &RoleChecks, host: &HostView<'_>) -> Health {
         match &self.source {
             _ if self.is_role_check(roles) => Health::Lost,
             Source::Tracked(Tracked::Script(name)) => {
@@ -41,8 +47,11 @@ impl Impairment {
                 if is_recovering { Health::Healthy } else { Health::Failing }
             }
             Source::Tracked(Tracked::Interface(_)) => Health::Failing,
-            // Duplicate address detection takes up to 2 s after a link has been set up, and no connection needs to wait.
-            Source::Instance(Fault::NoSource) => Health::Healthy,
+            // A node whose address stays away may have lost its routes to the clients too. They must then reconnect.
+            Source::Instance(Fault::NoSource) => {
+                let may_be_detecting = family == Family::V6 && now.since(self.since) < ADDRESS_DETECTION_TIME;
+                if may_be_detecting { Health::Healthy } else { Health::Failing }
+            }
             Source::Tracked(Tracked::File(_) | Tracked::Process(_) | Tracked::Bfd(_))
             | Source::Instance(_) => Health::Lost,
         }
@@ -94,11 +103,13 @@ impl Impairments {
     /// Returns whether an instance could serve its connections.
     pub(in crate::engine) fn health(
         &self,
+        now: Instant,
         id: InstanceId,
+        family: Family,
         roles: &RoleChecks,
         host: &HostView<'_>,
     ) -> Health {
-        self.of(id).iter().map(|one| one.health(roles, host)).max().unwrap_or_default()
+        self.of(id).iter().map(|one| one.health(now, family, roles, host)).max().unwrap_or_default()
     }
 
     /// Returns the newest failure of a check or a link, with its start time.
