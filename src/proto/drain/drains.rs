@@ -98,7 +98,7 @@ impl Drains {
             self.forwardings.take_over(now, settings, predecessor, drain.is_some(), out);
         } else if drain.is_some_and(|drain| drain.may_have_interim_master(now)) {
             // The adverts of an interim master may be missing, as when a link has only just come up.
-            self.forwardings.suspect_rival(now, settings, out);
+            self.forwardings.suspect_rival(now, settings, None, out);
         }
         after_vips
     }

@@ -1,7 +1,9 @@
 //! The masters' part of all drains: decides when an instance begins to forward, and to which node.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
@@ -13,13 +15,13 @@ use super::rivals::{Rivals, Withholding};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::DrainStatus;
+use super::treatment::Treatment;
 use crate::vrrp::{InstanceId, Predecessor};
 
-/// The instances that forward or withhold the segments of unknown connections. None does both.
+/// The instances that forward or withhold the segments of unknown connections.
 #[derive(Debug, Default)]
 pub(crate) struct Forwardings {
-    forwardings: BTreeMap<InstanceId, Forwarding>,
-    withholdings: BTreeMap<InstanceId, Withholding>,
+    treatments: BTreeMap<InstanceId, Treatment>,
     /// The cookies of the forwardings whose predecessor has not yet said that its drain is over. That may follow the
     /// end of the forwarding.
     awaited_ends: BTreeMap<InstanceId, u32>,
@@ -86,7 +88,7 @@ impl Forwardings {
             Predecessor::Silent { .. } | Predecessor::Resigned(_) => Destination::new(mac, address),
             Predecessor::Preempted(_) => {
                 // Its last adverts are no news.
-                self.rivals.record_advert(now, &settings);
+                self.rivals.record_advert(now, settings.id(), settings.master_down_interval());
                 Destination::new(mac, address)
             }
         };
@@ -108,18 +110,16 @@ impl Forwardings {
 
     fn add(&mut self, forwarding: Forwarding) {
         let id = forwarding.id();
-        self.withholdings.remove(&id);
         self.awaited_ends.insert(id, forwarding.cookie());
-        self.forwardings.insert(id, forwarding);
+        self.treatments.insert(id, Treatment::Forward(forwarding));
     }
 
     /// Removes an instance's rules. `why` is for the log.
     pub(super) fn stop(&mut self, id: InstanceId, why: &str, out: &mut Vec<DrainEffect>) {
-        if let Some(forwarding) = self.forwardings.remove(&id) {
-            forwarding.end(why, out);
-        }
-        if let Some(withholding) = self.withholdings.remove(&id) {
-            withholding.end(out);
+        match self.treatments.remove(&id) {
+            Some(Treatment::Forward(forwarding)) => forwarding.end(why, out),
+            Some(Treatment::Withhold(withholding)) => withholding.end(out),
+            None => {}
         }
     }
 
@@ -131,6 +131,14 @@ impl Forwardings {
         self.stop(id, why, out);
     }
 
+    fn forwarding(&self, id: InstanceId) -> Option<&Forwarding> {
+        self.treatments.get(&id)?.forwarding()
+    }
+
+    fn forwarding_mut(&mut self, id: InstanceId) -> Option<&mut Forwarding> {
+        self.treatments.get_mut(&id)?.forwarding_mut()
+    }
+
     fn mac_of(&self, settings: &DrainSettings, address: IpAddr) -> Option<MacAddr> {
         self.masters.mac(settings.target().interface(), address)
     }
@@ -138,30 +146,20 @@ impl Forwardings {
 
 /// Rivals of a master.
 impl Forwardings {
-    /// Prepares a master for the return of clients that may have connected to another node.
-    pub(crate) fn suspect_rival(
-        &mut self,
-        now: Instant,
-        settings: DrainSettings,
-        out: &mut Vec<DrainEffect>,
-    ) {
-        self.withhold_or_renew(now, settings, None, out);
-    }
-
-    /// Handles a sign that the adverts of this master have been lost since that time, such as a query or a send error.
+    /// Records a sign that the adverts of this master are lost, such as a query or a send error. Returns whether it is
+    /// the first of a series, and must be followed by [`Self::suspect_rival`].
     pub(crate) fn record_lost_adverts(
         &mut self,
         now: Instant,
-        settings: DrainSettings,
-        since: Instant,
-        out: &mut Vec<DrainEffect>,
-    ) {
-        if self.rivals.record_loss(now, &settings) {
-            self.withhold_or_renew(now, settings, Some(since), out);
-        }
+        id: InstanceId,
+        master_down_interval: Duration,
+    ) -> bool {
+        self.rivals.record_loss(now, id, master_down_interval)
     }
 
-    fn withhold_or_renew(
+    /// Prepares a master for the return of clients that may have connected to another node. `unheard_since` is the time
+    /// from which its adverts have been lost, if that is known.
+    pub(crate) fn suspect_rival(
         &mut self,
         now: Instant,
         settings: DrainSettings,
@@ -169,14 +167,15 @@ impl Forwardings {
         out: &mut Vec<DrainEffect>,
     ) {
         let id = settings.id();
-        if let Some(forwarding) = self.forwardings.get_mut(&id) {
-            return forwarding.renew(now);
-        }
-        // Earlier evidence, such as a pause, explains this one.
-        let earlier = self.withholdings.remove(&id);
-        let rival = earlier.as_ref().and_then(Withholding::rival);
-        let unheard_since = earlier.map_or(unheard_since, |earlier| earlier.unheard_since());
-        self.withholdings.insert(id, Withholding::begin(now, settings, rival, unheard_since, out));
+        let (rival, unheard_since) = match self.treatments.get_mut(&id) {
+            Some(Treatment::Forward(forwarding)) => return forwarding.renew(now),
+            // Earlier evidence, such as a pause, explains this one.
+            Some(Treatment::Withhold(earlier)) => (earlier.rival(), earlier.unheard_since()),
+            None => (None, unheard_since),
+        };
+        // A running withholding requests its rules again, because the kernel would end them at the earlier time limit.
+        let withholding = Withholding::begin(now, settings, rival, unheard_since, out);
+        self.treatments.insert(id, Treatment::Withhold(withholding));
     }
 
     /// Records that the router at `address` advertises while this instance is MASTER.
@@ -187,31 +186,37 @@ impl Forwardings {
         address: IpAddr,
         out: &mut Vec<DrainEffect>,
     ) {
-        if let Some(forwarding) = self.forwardings.get_mut(&id) {
+        if let Some(forwarding) = self.forwarding_mut(id) {
             forwarding.record_advert(now, address, out);
         }
     }
 
-    /// Handles the advert of a rival that will yield to this master. Returns whether that rival is new.
+    /// Records the advert of a rival that will yield to this master. Returns whether that rival is new, and must be
+    /// passed to [`Self::succeed_rival`].
     pub(crate) fn record_defeated_rival(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        master_down_interval: Duration,
+    ) -> bool {
+        self.rivals.record_advert(now, id, master_down_interval)
+    }
+
+    /// Begins to forward to the rival at `address`, as soon as its MAC address is known.
+    pub(crate) fn succeed_rival(
         &mut self,
         now: Instant,
         settings: DrainSettings,
         address: IpAddr,
         out: &mut Vec<DrainEffect>,
-    ) -> bool {
-        if !self.rivals.record_advert(now, &settings) {
-            return false;
-        }
-
-        let id = settings.id();
-        let unheard_since = self.withholdings.get(&id).and_then(Withholding::unheard_since);
+    ) {
+        let withholding = self.treatments.get(&settings.id()).and_then(Treatment::withholding);
+        let unheard_since = withholding.and_then(Withholding::unheard_since);
         if let Some(mac) = self.mac_of(&settings, address) {
             self.forward_to_rival(now, settings, Destination::new(mac, address), unheard_since, out);
         } else {
             self.await_mac(now, settings, address, unheard_since, out);
         }
-        true
     }
 
     /// Withholds the segments until the MAC address of the router at `address` is known.
@@ -224,14 +229,14 @@ impl Forwardings {
         out: &mut Vec<DrainEffect>,
     ) {
         let id = settings.id();
-        self.forwardings.remove(&id);
-        self.withholdings.insert(id, Withholding::begin(now, settings, Some(address), unheard_since, out));
+        let withholding = Withholding::begin(now, settings, Some(address), unheard_since, out);
+        self.treatments.insert(id, Treatment::Withhold(withholding));
     }
 
     /// Begins to forward to the rivals whose MAC address has become known.
     fn locate_rivals(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         let mut located = Vec::new();
-        for withholding in self.withholdings.values() {
+        for withholding in self.treatments.values().filter_map(Treatment::withholding) {
             if let Some(address) = withholding.rival()
                 && let Some(mac) = self.mac_of(withholding.settings(), address)
             {
@@ -240,7 +245,7 @@ impl Forwardings {
         }
 
         for (id, to) in located {
-            if let Some(withholding) = self.withholdings.remove(&id) {
+            if let Some(Treatment::Withhold(withholding)) = self.treatments.remove(&id) {
                 self.forward_to_rival(
                     now,
                     withholding.settings().clone(),
@@ -321,7 +326,7 @@ impl Forwardings {
         }
 
         let is_awaited = self.is_awaited(id, answer);
-        match self.forwardings.get_mut(&id) {
+        match self.forwarding_mut(id) {
             Some(forwarding) if is_awaited => forwarding.record_answer(now, answer, out),
             Some(forwarding) => forwarding.report_stray(answer),
             None => {}
@@ -329,8 +334,8 @@ impl Forwardings {
 
         if is_awaited && answer.kind == SignalKind::NotDraining {
             self.awaited_ends.remove(&id);
-            if let Some(forwarding) = self.forwardings.remove(&id) {
-                forwarding.end("the previous master is not draining", out);
+            if self.forwarding(id).is_some() {
+                self.stop(id, "the previous master is not draining", out);
             }
             // A network that learns addresses from IP packets has last seen the VIPs at the predecessor.
             out.push(DrainEffect::Instance(id, InstanceEffect::Announce));
@@ -352,60 +357,59 @@ impl Forwardings {
         has_egress_hook: bool,
         out: &mut Vec<DrainEffect>,
     ) {
-        if let Some(forwarding) = self.forwardings.get_mut(&id).filter(|one| one.until() == until) {
-            forwarding.record_rules(now, needs_confirmation);
-            forwarding.query_if_due(now, has_egress_hook, out);
-        } else if let Some(withholding) = self.withholdings.get_mut(&id).filter(|one| one.until() == until) {
-            withholding.record_rules();
+        match self.treatments.get_mut(&id).filter(|treatment| treatment.until() == until) {
+            Some(Treatment::Forward(forwarding)) => {
+                forwarding.record_rules(now, needs_confirmation);
+                forwarding.query_if_due(now, has_egress_hook, out);
+            }
+            Some(Treatment::Withhold(withholding)) => withholding.record_rules(),
+            None => {}
         }
         out.push(DrainEffect::Instance(id, InstanceEffect::RulesSettled));
     }
 
     /// Ends the forwarding or withholding whose rules have failed.
     pub(super) fn record_failure(&mut self, id: InstanceId, until: Instant, out: &mut Vec<DrainEffect>) {
-        if self.forwardings.get(&id).is_some_and(|one| one.until() == until)
-            && let Some(forwarding) = self.forwardings.remove(&id)
+        if let Entry::Occupied(entry) = self.treatments.entry(id)
+            && entry.get().until() == until
         {
-            forwarding.fail(out);
-        }
-        if self.withholdings.get(&id).is_some_and(|one| one.until() == until)
-            && let Some(withholding) = self.withholdings.remove(&id)
-        {
-            withholding.end(out);
+            match entry.remove() {
+                Treatment::Forward(forwarding) => forwarding.fail(out),
+                Treatment::Withhold(withholding) => withholding.end(out),
+            }
         }
         out.push(DrainEffect::Instance(id, InstanceEffect::RulesSettled));
     }
 
     /// Whether the instance has requested rules that are not installed yet.
     pub(crate) fn awaits_rules(&self, id: InstanceId) -> bool {
-        self.forwardings.get(&id).is_some_and(|one| !one.has_rules())
-            || self.withholdings.get(&id).is_some_and(|one| !one.has_rules())
+        self.treatments.get(&id).is_some_and(|treatment| !treatment.has_rules())
     }
 
     /// Restarts the time for an answer.
     pub(super) fn renew(&mut self, now: Instant, id: InstanceId) {
-        if let Some(forwarding) = self.forwardings.get_mut(&id) {
+        if let Some(forwarding) = self.forwarding_mut(id) {
             forwarding.renew(now);
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let withholdings = self.withholdings.values().map(Withholding::until);
-        self.forwardings.values().map(Forwarding::deadline).chain(withholdings).min()
+        self.treatments.values().map(Treatment::deadline).min()
     }
 
     /// Runs the expired timers.
     pub(super) fn due(&mut self, now: Instant, has_egress_hook: bool, out: &mut Vec<DrainEffect>) {
-        let mut ended: Vec<InstanceId> = self.withholdings.keys().copied().collect();
-        ended.retain(|id| self.withholdings[id].until() <= now);
+        let mut ended: Vec<InstanceId> = self.instances().collect();
+        ended.retain(|id| self.treatments[id].withholding().is_some_and(|one| one.until() <= now));
         for id in ended {
-            if let Some(withholding) = self.withholdings.remove(&id) {
+            if let Some(Treatment::Withhold(withholding)) = self.treatments.remove(&id) {
                 withholding.expire(out);
             }
         }
 
         let mut expired = Vec::new();
-        for (id, forwarding) in &mut self.forwardings {
+        for (id, treatment) in &mut self.treatments {
+            let Some(forwarding) = treatment.forwarding_mut() else { continue };
             match forwarding.expiry(now) {
                 Some(why) => expired.push((*id, why)),
                 None => forwarding.query_if_due(now, has_egress_hook, out),
@@ -418,19 +422,19 @@ impl Forwardings {
 
     /// Returns the instances that have rules.
     pub(super) fn instances(&self) -> impl Iterator<Item = InstanceId> {
-        self.forwardings.keys().chain(self.withholdings.keys()).copied()
+        self.treatments.keys().copied()
     }
 
     pub(super) fn contains(&self, id: InstanceId) -> bool {
-        self.forwardings.contains_key(&id) || self.withholdings.contains_key(&id)
+        self.treatments.contains_key(&id)
     }
 
     /// Whether the instance forwards to a master that has fallen silent, and whose kernel may still have the VIPs.
     pub(crate) fn awaits_silent_master(&self, id: InstanceId) -> bool {
-        self.forwardings.get(&id).is_some_and(Forwarding::awaits_silent_master)
+        self.forwarding(id).is_some_and(Forwarding::awaits_silent_master)
     }
 
     pub(super) fn status(&self, id: InstanceId) -> Option<DrainStatus> {
-        self.forwardings.get(&id).map(Forwarding::status)
+        self.forwarding(id).map(Forwarding::status)
     }
 }

@@ -20,6 +20,7 @@ mod settings;
 mod signal;
 mod status;
 mod target;
+mod treatment;
 mod warning;
 
 pub use action::{ConnectionCount, CountTarget, DrainAction, DrainEvent, KernelSupport};

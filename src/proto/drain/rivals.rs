@@ -32,16 +32,26 @@ struct Evidence {
 
 impl Rivals {
     /// Returns whether the advert is the first for a master down interval.
-    pub(super) fn record_advert(&mut self, now: Instant, settings: &DrainSettings) -> bool {
-        let evidence = self.0.entry(settings.id()).or_default();
-        let earlier = evidence.adverts_until.replace(now + settings.master_down_interval());
+    pub(super) fn record_advert(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        master_down_interval: Duration,
+    ) -> bool {
+        let evidence = self.0.entry(id).or_default();
+        let earlier = evidence.adverts_until.replace(now + master_down_interval);
         earlier.is_none_or(|until| until <= now)
     }
 
     /// Records a sign that this master's adverts are lost. Returns whether it is the first of a series.
-    pub(super) fn record_loss(&mut self, now: Instant, settings: &DrainSettings) -> bool {
-        let gap = settings.master_down_interval().max(MAX_QUERY_GAP);
-        let earlier = self.0.entry(settings.id()).or_default().losses_until.replace(now + gap);
+    pub(super) fn record_loss(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        master_down_interval: Duration,
+    ) -> bool {
+        let gap = master_down_interval.max(MAX_QUERY_GAP);
+        let earlier = self.0.entry(id).or_default().losses_until.replace(now + gap);
         earlier.is_none_or(|until| until <= now)
     }
 

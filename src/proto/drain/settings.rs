@@ -38,8 +38,13 @@ impl DrainSettings {
             target: Arc::new(target),
             time: instance.drain_connections?,
             has_reset_connections: instance.reset_connections,
-            master_down_interval: Self::master_down_interval_of(election, election.master_interval()),
+            master_down_interval: Self::current_master_down_interval(election),
         })
+    }
+
+    /// Returns the master down interval of the settings that would be built for `election` now.
+    pub(crate) fn current_master_down_interval(election: &Election) -> Duration {
+        Self::master_down_interval_of(election, election.master_interval())
     }
 
     /// Returns how long `election` would wait as a backup for the next advert of a master with `interval`.

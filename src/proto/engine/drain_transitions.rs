@@ -1,5 +1,6 @@
 //! Passes the state changes, adverts and signals of an instance with `drain_connections` to the [`Drains`].
 
+use std::cell::OnceCell;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::drain::{
     Condition, Departure, DrainEffect, DrainSettings, DrainTarget, Drains, Endpoint, Health, HeardAdvert,
     Signal, SignalKind, Succession, Tenure,
 };
-use crate::packet::Datagram;
+use crate::packet::{Datagram, ReceivedAdvert};
 use crate::track::{Interfaces, Link};
 use crate::vrrp::{self, Election, Handover, Instance, InstanceId, Peer, Predecessor, Reason};
 
@@ -154,20 +155,40 @@ pub(super) fn is_locating(
         .is_some_and(|link| !drains.forwardings().knows_master(link.index, source))
 }
 
+/// A datagram for one instance. It is validated at most once, and only if a drain needs the advert.
+pub(super) struct LazyAdvert<'a> {
+    datagram: &'a Datagram<'a>,
+    validated: OnceCell<Option<ReceivedAdvert<'a>>>,
+}
+
+impl<'a> LazyAdvert<'a> {
+    pub(super) fn new(datagram: &'a Datagram<'a>) -> Self {
+        Self { datagram, validated: OnceCell::new() }
+    }
+
+    fn source(&self) -> IpAddr {
+        self.datagram.source
+    }
+
+    fn validate(&self, now: Instant, instance: &Instance) -> Option<&ReceivedAdvert<'a>> {
+        self.validated.get_or_init(|| instance.inspect_advert(now, self.datagram)).as_ref()
+    }
+}
+
 /// Lets an instance learn the MAC address of the sender of an advert, before it handles that advert.
 pub(super) fn locate_master(
     id: InstanceId,
     instance: &Instance,
-    datagram: &Datagram<'_>,
+    received: &LazyAdvert<'_>,
     drains: &mut Drains,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
     let Some(link) = drain_link(instance, cx.host.interfaces()) else { return };
     let Some(own) = Endpoint::new(instance.election(), link) else { return };
-    let is_new = !instance.hears(cx.now, datagram.source);
-    let is_known = !is_new && drains.forwardings().knows_master(link.index, datagram.source);
-    if is_known || instance.inspect_advert(cx.now, datagram).is_none() {
+    let is_new = !instance.hears(cx.now, received.source());
+    let is_known = !is_new && drains.forwardings().knows_master(link.index, received.source());
+    if is_known || received.validate(cx.now, instance).is_none() {
         return;
     }
 
@@ -177,7 +198,7 @@ pub(super) fn locate_master(
         _ => None,
     };
     let advert = HeardAdvert {
-        source: datagram.source,
+        source: received.source(),
         is_new,
         virtual_mac: own_vmac.unwrap_or(OwnInterface::virtual_mac(settings.family, settings.vrid)),
         uses_vmac: own_vmac.is_some() && !settings.xmit_base,
@@ -190,10 +211,10 @@ pub(super) fn receive_advert(
     now: Instant,
     id: InstanceId,
     instance: &Instance,
-    datagram: &Datagram<'_>,
+    received: &LazyAdvert<'_>,
     drains: &mut Drains,
 ) {
-    let Some(advert) = instance.inspect_advert(now, datagram) else { return };
+    let Some(advert) = received.validate(now, instance) else { return };
     if advert.priority == WirePriority::Release {
         drains.record_resignation(now, id);
     } else {
@@ -208,24 +229,30 @@ pub(super) fn receive_advert(
 pub(super) fn receive_rival_advert(
     id: InstanceId,
     instance: &Instance,
-    datagram: &Datagram<'_>,
+    received: &LazyAdvert<'_>,
     drains: &mut Drains,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) -> bool {
-    let (election, address) = (instance.election(), datagram.source);
-    let has_keyword = instance.settings().drain_connections.is_some();
-    if !has_keyword || !is_staying_master(election) || election.source() == Some(address) {
+    let (election, address) = (instance.election(), received.source());
+    if !watches_for_rivals(instance) || election.source() == Some(address) {
         return false;
     }
-    let Some(advert) = instance.inspect_advert(cx.now, datagram) else { return false };
+    let Some(advert) = received.validate(cx.now, instance) else { return false };
     let WirePriority::Is(priority) = advert.priority else { return false };
-    let Some(settings) = drain_settings(id, instance, cx) else { return false };
 
     let forwardings = drains.forwardings_mut();
     forwardings.record_other_master(cx.now, id, address, out);
-    election.defeats(cx.now, Peer { address, priority })
-        && forwardings.record_defeated_rival(cx.now, settings, address, out)
+    let master_down_interval = DrainSettings::current_master_down_interval(election);
+    if !election.defeats(cx.now, Peer { address, priority })
+        || !forwardings.record_defeated_rival(cx.now, id, master_down_interval)
+    {
+        return false;
+    }
+
+    let Some(settings) = drain_settings(id, instance, cx) else { return false };
+    forwardings.succeed_rival(cx.now, settings, address, out);
+    true
 }
 
 /// Prepares a master for the return of clients that may have connected to another node.
@@ -236,21 +263,29 @@ pub(super) fn suspect_rival(
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
-    if let Some(settings) = settings_of_staying_master(id, instance, cx) {
-        drains.forwardings_mut().suspect_rival(cx.now, settings, out);
+    if watches_for_rivals(instance)
+        && let Some(settings) = drain_settings(id, instance, cx)
+    {
+        drains.forwardings_mut().suspect_rival(cx.now, settings, None, out);
     }
 }
 
-/// Handles an advert that the kernel has refused to send.
-pub(super) fn record_unsent_advert(
+/// Handles a sign that the adverts of a master have been lost `since` that time, such as a query or a send error.
+pub(super) fn record_lost_adverts(
     id: InstanceId,
     instance: &Instance,
+    since: Instant,
     drains: &mut Drains,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
-    if let Some(settings) = settings_of_staying_master(id, instance, cx) {
-        drains.forwardings_mut().record_lost_adverts(cx.now, settings, cx.now, out);
+    let master_down_interval = DrainSettings::current_master_down_interval(instance.election());
+    let forwardings = drains.forwardings_mut();
+    if watches_for_rivals(instance)
+        && forwardings.record_lost_adverts(cx.now, id, master_down_interval)
+        && let Some(settings) = drain_settings(id, instance, cx)
+    {
+        forwardings.suspect_rival(cx.now, settings, Some(since), out);
     }
 }
 
@@ -261,16 +296,10 @@ pub(super) fn must_not_probe(id: InstanceId, instance: &Instance, drains: &Drain
     instance.is_master() && drains.forwardings().awaits_silent_master(id)
 }
 
-fn settings_of_staying_master(
-    id: InstanceId,
-    instance: &Instance,
-    cx: &Environment<'_>,
-) -> Option<DrainSettings> {
-    if is_staying_master(instance.election()) { drain_settings(id, instance, cx) } else { None }
-}
-
-fn is_staying_master(election: &Election) -> bool {
-    election.is_master() && !election.is_handing_over()
+/// Whether an instance has the keyword, and is a master that is not handing its VIPs over.
+fn watches_for_rivals(instance: &Instance) -> bool {
+    let election = instance.election();
+    instance.settings().drain_connections.is_some() && election.is_master() && !election.is_handing_over()
 }
 
 /// Passes a signal to its instance. A signal for an unknown virtual router gets no answer, because
@@ -296,12 +325,10 @@ pub(super) fn receive_signal(
     let Some(&slot) = involved.or(slots.first()) else { return };
 
     let (id, instance) = (instances.id(slot), &instances[slot]);
-    if matches!(signal.kind, SignalKind::Query { .. } | SignalKind::Inquiry)
-        && let Some(settings) = settings_of_staying_master(id, instance, cx)
-    {
+    if matches!(signal.kind, SignalKind::Query { .. } | SignalKind::Inquiry) {
         // A backup asks only when it has missed this master's adverts for about that long.
-        let since = cx.now - settings.master_down_interval();
-        drains.forwardings_mut().record_lost_adverts(cx.now, settings, since, out);
+        let since = cx.now - DrainSettings::current_master_down_interval(instance.election());
+        record_lost_adverts(id, instance, since, drains, cx, out);
     }
     if let Some(name) = &instance.settings().interface
         && let Some(link) = cx.host.interfaces().by_name(name)

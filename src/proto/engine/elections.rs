@@ -480,12 +480,13 @@ impl Elections {
 
     fn pass_advert_to_drains(&mut self, slot: Slot, datagram: &Datagram<'_>, cx: &mut Environment<'_>) {
         let (id, instance, mut effects) = (self.instances.id(slot), &self.instances[slot], Vec::new());
+        let advert = drain_transitions::LazyAdvert::new(datagram);
         if self.drains.needs_adverts(id) {
-            drain_transitions::receive_advert(cx.now, id, instance, datagram, &mut self.drains);
+            drain_transitions::receive_advert(cx.now, id, instance, &advert, &mut self.drains);
             self.is_timer_only = false;
         }
-        drain_transitions::locate_master(id, instance, datagram, &mut self.drains, cx, &mut effects);
-        if drain_transitions::receive_rival_advert(id, instance, datagram, &mut self.drains, cx, &mut effects)
+        drain_transitions::locate_master(id, instance, &advert, &mut self.drains, cx, &mut effects);
+        if drain_transitions::receive_rival_advert(id, instance, &advert, &mut self.drains, cx, &mut effects)
         {
             // The whole sync group announces its VIPs now, before the rival's other adverts have arrived.
             for sibling in self.groups.siblings(slot) {
@@ -507,7 +508,7 @@ impl Elections {
             DrainEvent::AdvertsUnsent(ids) => {
                 for slot in instances.slots_of(&ids) {
                     let (id, instance) = (instances.id(slot), &instances[slot]);
-                    drain_transitions::record_unsent_advert(id, instance, drains, cx, &mut effects);
+                    drain_transitions::record_lost_adverts(id, instance, cx.now, drains, cx, &mut effects);
                 }
             }
             event => drains.handle(cx.now, event, &mut effects),
