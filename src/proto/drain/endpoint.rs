@@ -45,17 +45,25 @@ impl Endpoint {
         family: Family,
         has_egress_hook: bool,
     ) -> OutgoingSignal {
-        let mut query = self.signal(to, cookie, SignalKind::Query { has_egress_hook });
-        query.signal.source = Signal::reserved_source(family);
-        query.signal.query_family = family;
-        query
+        self.signal_like_segment(to, cookie, family, SignalKind::Query { has_egress_hook })
     }
 
     /// Returns an inquiry, which takes the path of a query.
     pub(super) fn inquiry(self, to: MacAddr, cookie: u32) -> OutgoingSignal {
-        let mut inquiry = self.signal(to, cookie, SignalKind::Inquiry);
-        inquiry.signal.source = Signal::reserved_source(self.family);
-        inquiry
+        self.signal_like_segment(to, cookie, self.family, SignalKind::Inquiry)
+    }
+
+    fn signal_like_segment(
+        self,
+        to: MacAddr,
+        cookie: u32,
+        family: Family,
+        kind: SignalKind,
+    ) -> OutgoingSignal {
+        let mut outgoing = self.signal(to, cookie, kind);
+        outgoing.signal.source = Signal::reserved_source(family);
+        outgoing.signal.query_family = family;
+        outgoing
     }
 
     pub(super) fn answer(self, request: Signal, kind: SignalKind) -> OutgoingSignal {

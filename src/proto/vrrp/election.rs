@@ -1177,11 +1177,8 @@ impl Election {
             return;
         }
 
-        let lowest = Priority::clamped(1);
-        if self.peer_wins(successor.peer) {
-            self.send(now, WirePriority::Is(self.priority()), out);
-        } else if successor.peer.priority > lowest {
-            self.send(now, WirePriority::Is(lowest), out);
+        if let Some(priority) = parting_advert::losing_priority(self, Some(successor.peer)) {
+            self.send(now, WirePriority::Is(priority), out);
         }
     }
 

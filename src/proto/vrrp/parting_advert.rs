@@ -27,13 +27,19 @@ pub(crate) fn repeat(election: &mut Election, now: Instant, out: &mut dyn Effect
 }
 
 fn send_losing_advert(election: &mut Election, now: Instant, winner: Option<Peer>, out: &mut dyn Effects) {
+    if let Some(priority) = losing_priority(election, winner) {
+        election.send_bypassing_vmac(now, priority, out);
+    }
+}
+
+/// Returns a priority whose advert loses to `winner`, if there is one. That is the router's own, or else the lowest.
+pub(super) fn losing_priority(election: &Election, winner: Option<Peer>) -> Option<Priority> {
     let lowest = Priority::clamped(1);
-    let priority = match winner {
-        Some(winner) if election.peer_wins(winner) => election.priority(),
-        Some(winner) if winner.priority == lowest => return,
-        Some(_) | None => lowest,
-    };
-    election.send_bypassing_vmac(now, priority, out);
+    match winner {
+        Some(winner) if election.peer_wins(winner) => Some(election.priority()),
+        Some(winner) if winner.priority == lowest => None,
+        Some(_) | None => Some(lowest),
+    }
 }
 
 /// Whether an advert is the last one of a master that this one has just preempted. That is no split brain, and the VIPs

@@ -9,6 +9,9 @@ use std::net::{IpAddr, SocketAddr};
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
 use super::connection::Connection;
+use crate::kernel::nftables::fields::{
+    RST, SYN, TCP_DESTINATION_PORT, TCP_FLAGS, TCP_SOURCE_PORT, destination_offset, source_offset,
+};
 use crate::kernel::nftables::{
     DataType, Expressions, Header, Message, Meta, Netdev, NetdevHook, SetKind, Table, Verdict,
 };
@@ -23,11 +26,6 @@ pub(super) const MAX_CONNECTIONS: u32 = 1_000_000;
 /// between the nodes. The value leaves a few hops for DNAT, and is far below that of any client's segment.
 pub(super) const FORWARDED_TTL: u8 = 8;
 
-const TCP_FLAGS: u32 = 13;
-const SYN: u8 = 0x02;
-const RST: u8 = 0x04;
-const SOURCE_PORT: u32 = 0;
-const DESTINATION_PORT: u32 = 2;
 const DESTINATION_MAC: u32 = 0;
 const SOURCE_MAC: u32 = 6;
 
@@ -95,8 +93,8 @@ impl Layout {
                 suffix: "ipv4",
                 family,
                 address: DataType::IPV4_ADDRESS,
-                source: 12,
-                destination: 16,
+                source: source_offset(Family::V4),
+                destination: destination_offset(Family::V4),
                 ttl: 8,
                 icmp_protocol: libc::IPPROTO_ICMP as u8,
                 too_big: &[3, 4],
@@ -105,8 +103,8 @@ impl Layout {
                 suffix: "ipv6",
                 family,
                 address: DataType::IPV6_ADDRESS,
-                source: 8,
-                destination: 24,
+                source: source_offset(Family::V6),
+                destination: destination_offset(Family::V6),
                 ttl: 7,
                 icmp_protocol: libc::IPPROTO_ICMPV6 as u8,
                 too_big: &[2],
@@ -131,8 +129,8 @@ impl Layout {
 
     /// Loads the key of [`Set::Own`]: the remote address and port, and then the local ones.
     fn load_connection(self, rule: Expressions, hook: NetdevHook) -> Expressions {
-        let source = (self.source, SOURCE_PORT);
-        let destination = (self.destination, DESTINATION_PORT);
+        let source = (self.source, TCP_SOURCE_PORT);
+        let destination = (self.destination, TCP_DESTINATION_PORT);
         let ((remote, remote_port), (local, local_port)) = match hook {
             NetdevHook::Ingress => (source, destination),
             NetdevHook::Egress => (destination, source),
@@ -200,7 +198,7 @@ fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
 
     let own = layout.load_connection(layout.segments(), NetdevHook::Ingress).looked_up_in(&name(Set::Own));
     let balanced = vip()
-        .append(layout.address.bytes, Header::Transport, DESTINATION_PORT, 2)
+        .append(layout.address.bytes, Header::Transport, TCP_DESTINATION_PORT, 2)
         .looked_up_in(&name(Set::Balanced));
     let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));

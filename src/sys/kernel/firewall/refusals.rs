@@ -6,6 +6,9 @@ use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
 use super::matchers::{ending, of_protocol};
+use crate::kernel::nftables::fields::{
+    ACK, RST, SYN, TCP_FLAGS, TCP_SEQUENCE, destination_offset, source_offset,
+};
 use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Table, Verdict};
 
 /// Name of the set of addresses.
@@ -18,37 +21,18 @@ pub(super) const FAILING_ADDRESSES: &str = "failing_vips";
 const FAILING_SET_ID: u32 = 22;
 const FAILING_CHAIN: &str = "in_handover";
 
-/// The offsets of the sequence number and the flags in a TCP header, and some flags.
-const TCP_SEQUENCE: u32 = 4;
-const TCP_FLAGS: u32 = 13;
-const SYN: u8 = 0x02;
-const RST: u8 = 0x04;
-const ACK: u8 = 0x10;
-
 /// What the rules need to know about an IP version.
 struct Layout {
     address: DataType,
-    source_offset: u32,
-    destination_offset: u32,
     icmp_protocol: i32,
     /// The ICMP type and code with which the kernel refuses a UDP datagram.
     port_unreachable: [u8; 2],
 }
 
-const IPV4: Layout = Layout {
-    address: DataType::IPV4_ADDRESS,
-    source_offset: 12,
-    destination_offset: 16,
-    icmp_protocol: libc::IPPROTO_ICMP,
-    port_unreachable: [3, 3],
-};
-const IPV6: Layout = Layout {
-    address: DataType::IPV6_ADDRESS,
-    source_offset: 8,
-    destination_offset: 24,
-    icmp_protocol: libc::IPPROTO_ICMPV6,
-    port_unreachable: [1, 4],
-};
+const IPV4: Layout =
+    Layout { address: DataType::IPV4_ADDRESS, icmp_protocol: libc::IPPROTO_ICMP, port_unreachable: [3, 3] };
+const IPV6: Layout =
+    Layout { address: DataType::IPV6_ADDRESS, icmp_protocol: libc::IPPROTO_ICMPV6, port_unreachable: [1, 4] };
 
 pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> [Message; 7] {
     let layout = if table.family == Family::V4 { IPV4 } else { IPV6 };
@@ -62,11 +46,11 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> [Message; 7] 
     let syns =
         of_protocol(libc::IPPROTO_TCP).load(Header::Transport, TCP_FLAGS, 1).mask(&[SYN | ACK]).is(&[SYN]);
     let to_failing_vips = syns
-        .load(Header::Network, layout.destination_offset, layout.address.bytes)
+        .load(Header::Network, destination_offset(table.family), layout.address.bytes)
         .looked_up_in(FAILING_ADDRESSES);
 
     let drop_from_vips = |packets: Expressions| {
-        let source = packets.load(Header::Network, layout.source_offset, layout.address.bytes);
+        let source = packets.load(Header::Network, source_offset(table.family), layout.address.bytes);
         table.rule(CHAIN, &ending(settings, source.looked_up_in(ADDRESSES), Verdict::Drop))
     };
     [

@@ -4,6 +4,7 @@
 mod chains;
 mod elements;
 mod expression;
+pub(super) mod fields;
 mod message;
 mod module;
 mod nfta;
