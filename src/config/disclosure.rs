@@ -49,7 +49,7 @@ impl Source<'_> {
 
 impl Disclosure {
     pub(crate) fn of(kind: &ProblemKind, source: &Source<'_>) -> Self {
-        if quotes_only_keywords(kind) {
+        if quotes_only_keywords(kind) || matches!(kind, ProblemKind::IgnoredFailover { .. }) {
             return Self::Message;
         }
         if source.looks_secret() {
@@ -139,13 +139,15 @@ fn may_quote_probe(error: &InvalidProbe, has_suggestion: bool, source: &Source<'
         InvalidProbe::HostNameInUrl(_)
         | InvalidProbe::Credentials
         | InvalidProbe::Path
+        | InvalidProbe::FailoverInScript
+        | InvalidProbe::RepeatedClientOption(_)
         | InvalidProbe::Status(_)
         | InvalidProbe::CaFile { .. }
             if !has_suggestion =>
         {
             true
         }
-        InvalidProbe::UnknownOption(_) if has_suggestion => true,
+        InvalidProbe::UnknownOption(_) | InvalidProbe::UnknownClientOption(_) if has_suggestion => true,
         _ => source.has_public_values(),
     }
 }

@@ -97,7 +97,7 @@ impl ProblemKind {
             Self::Undefined { .. } | Self::DefinedLater { .. } => "undefined",
             Self::BrokenCommand { .. } => "broken-command",
             Self::LookalikeInCommand { .. } => "odd-character-in-command",
-            Self::Adjusted { .. } | Self::Redundant { .. } => "adjusted",
+            Self::Adjusted { .. } | Self::Redundant { .. } | Self::IgnoredFailover { .. } => "adjusted",
             Self::Remark { .. } | Self::ExecutableMainFile => "remark",
             Self::UnknownUser { .. } => "unknown-user",
             Self::Doubtful { .. } => "doubtful",

@@ -464,6 +464,12 @@ pub enum ProblemKind {
         /// A valid text that resembles the invalid one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
+    /// The option `failover` of a `client_probe` cannot work.
+    #[error("`failover` is ignored, because {reason}")]
+    IgnoredFailover {
+        /// The cause and the remedy. It is public, so it quotes only keywords and the names of blocks.
+        reason: String,
+    },
     /// A `probe` line is invalid.
     #[error("invalid `probe`, so the configuration is rejected: {error}")]
     Probe {
@@ -574,6 +580,7 @@ impl ProblemKind {
             | Self::Adjusted { .. }
             | Self::SyncGroup { .. }
             | Self::ClientProbe { .. }
+            | Self::IgnoredFailover { .. }
             | Self::Script { .. } => Consequence::Reported(Class::General),
         }
     }

@@ -5,6 +5,7 @@ use vrrpd_model::config::{ClientProbe, ClientProbeTiming, Model};
 
 use crate::context::Context;
 use crate::draft::{ClientProbeLine, InstanceDraft};
+use crate::problem_kind::ProblemKind;
 
 /// The `client_probe` lines of one instance.
 pub(super) struct InstanceLines {
@@ -39,7 +40,7 @@ pub(super) fn complete(
         if let Some(position) = lines.iter().find_map(|line| line.failover) {
             match unmovable.get(instance.as_str()).map(String::as_str).or_else(|| polling_problem(model)) {
                 Some(reason) => {
-                    context.adjusted(position, "failover", format!("is ignored, because {reason}"))
+                    context.problems.add(position, ProblemKind::IgnoredFailover { reason: reason.to_owned() })
                 }
                 None => failover = true,
             }

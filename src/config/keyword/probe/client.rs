@@ -1,7 +1,7 @@
 //! The `client_probe` line of a `vrrp_instance`.
 //!
-//! It has the arguments of `probe`, and options of its own. An invalid line is only ignored, because monitoring must not
-//! stop the daemon.
+//! It has the arguments of `probe`, and options of its own. An invalid line is only ignored, because monitoring must
+//! not stop the daemon.
 
 use vrrpd_model::text::nearest;
 

@@ -445,3 +445,16 @@ fn failover_that_cannot_work_fails_the_check_and_is_ignored_at_a_start() {
     let (reading, printed) = on_fake_host(&(with_other(TRACK) + &takeover("other")));
     assert!(reading.for_start().unwrap().client_probes[0].failover, "{printed}");
 }
+
+#[test]
+fn the_errors_about_failover_are_public_even_after_a_url() {
+    for (text, expected) in [
+        (VALID.replace("@@", "client_probe http://192.0.2.1/?token=hunter2 failover"), "without `nodes`"),
+        (with_nodes("http://192.0.2.1/?k=hunter2 failovr"), "unexpected argument `failovr`"),
+        (file("probe http://192.0.2.1/?k=hunter2 failover"), "an option of `client_probe` only"),
+    ] {
+        let (reading, _) = on_fake_host(&text);
+        let messages: String = reading.diagnostics().map(|one| one.public_message()).collect();
+        assert!(messages.contains(expected) && !messages.contains("hunter2"), "{messages}");
+    }
+}
