@@ -11,6 +11,7 @@ mod flapping;
 mod listeners;
 mod outages;
 mod polling;
+mod probe_options;
 mod reloads;
 mod verified_moves;
 mod views;
