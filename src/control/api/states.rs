@@ -62,7 +62,7 @@ impl From<&track::ClientProbeState> for ClientProbeState {
             track::ClientProbeState::Paused(_) => Self::Paused,
             track::ClientProbeState::Pending(_) => Self::Pending,
             track::ClientProbeState::Passing => Self::Passing,
-            track::ClientProbeState::Failing(_) => Self::Failing,
+            track::ClientProbeState::Failing(_) | track::ClientProbeState::Inherited(_) => Self::Failing,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
+use std::time::Duration;
 
 use chrono::TimeDelta;
 
@@ -78,6 +79,17 @@ impl<'a> Cluster<'a> {
     /// Converts a time in the report of `node` to this node's clock.
     pub(super) fn local_time(&self, node: usize, reported: Timestamp) -> Timestamp {
         self.views[node].local_time(reported)
+    }
+
+    /// Returns when the report of `node` was made, by this node's clock.
+    pub(super) fn reported_at(&self, node: usize) -> Option<Timestamp> {
+        Some(self.local_time(node, self.report(node)?.at))
+    }
+
+    /// Returns how long ago a time in the report of `node` was. The newest report gives the current time.
+    pub(super) fn age(&self, node: usize, reported: Timestamp) -> Duration {
+        let now = self.nodes().filter_map(|node| self.reported_at(node)).max().unwrap_or(reported);
+        (now.0 - self.local_time(node, reported).0).to_std().unwrap_or_default()
     }
 
     /// Names the nodes of `members`, as in `lb1, lb2 and lb3`.

@@ -34,6 +34,7 @@ mod switchover;
 #[cfg(test)]
 mod tests;
 mod topology;
+mod unresolved_outage;
 mod verdict;
 mod view;
 

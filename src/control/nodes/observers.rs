@@ -1,6 +1,6 @@
 //! Collects what the client probes of a virtual router's backups show about its master.
 
-use vrrpd_proto::track::FailureKind;
+use vrrpd_proto::track::{ClientProbeMonitor, FailureKind};
 
 use super::cluster::Cluster;
 use super::report::ClientProbeReport;
@@ -27,18 +27,19 @@ impl<'a> Observers<'a> {
     pub(super) fn of(cluster: &Cluster<'_>, router: &VirtualRouter<'a>, master: Option<Member<'_>>) -> Self {
         let mut observers = Self::default();
         for member in router.members() {
-            let Some(ClientProbeReport { state, error, failure, .. }) = &member.report.client_probe else {
-                continue;
-            };
+            let Some(probe) = &member.report.client_probe else { continue };
             if is_outdated(cluster, router, member, master) {
                 continue;
             }
-            match state {
+            match probe.state {
                 ClientProbeState::Passing => observers.passing.push(member),
+                ClientProbeState::Failing if is_too_early(cluster, member, probe, master) => {
+                    observers.has_pending = true;
+                }
                 ClientProbeState::Failing => observers.failing.push(FailingObserver {
                     member,
-                    error,
-                    kind: failure.unwrap_or_default(),
+                    error: member.report.last_probe_error(),
+                    kind: probe.failure.unwrap_or_default(),
                 }),
                 ClientProbeState::Pending => observers.has_pending = true,
                 ClientProbeState::Paused | ClientProbeState::Other(_) => {}
@@ -69,6 +70,24 @@ impl<'a> Observers<'a> {
     pub(super) fn failing(&self) -> &[FailingObserver<'a>] {
         &self.failing
     }
+}
+
+/// Whether `probe` fails within a startup time that its observer does not know of, because only the master's
+/// configuration has a script, FIFO or service that acts on the change.
+fn is_too_early(
+    cluster: &Cluster<'_>,
+    observer: Member<'_>,
+    probe: &ClientProbeReport,
+    master: Option<Member<'_>>,
+) -> bool {
+    let Some(master) = master.filter(|master| master.report.acts_on_master) else { return false };
+    if observer.report.acts_on_master || probe.inherited || probe.answered_at.is_some() {
+        return false;
+    }
+
+    // A report in another state is from before the takeover.
+    let term = cluster.age(master.node, master.report.since);
+    !master.is_master() || term < ClientProbeMonitor::STARTUP_TIME + probe.time_to_fail()
 }
 
 /// Returns what to check if the client probe of the node `observer` fails against the node `holder`.

@@ -5,7 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use chrono::SubsecRound;
+
 use super::overview::overview;
+use super::report::NodeReport;
 use super::view::{Contact, NodeView};
 use crate::api::{ClusterStatus, Timestamp};
 
@@ -55,7 +58,11 @@ impl Input {
             Contact::Local(report) => {
                 let report = Arc::make_mut(report);
                 let epoch = Timestamp::from_unix(Duration::ZERO);
-                report.at = epoch;
+                report.at = if has_unresolved_outage(report) {
+                    Timestamp(report.at.0.trunc_subsecs(0))
+                } else {
+                    epoch
+                };
                 for instance in &mut report.instances {
                     instance.since = epoch;
                 }
@@ -64,4 +71,13 @@ impl Input {
         }
         Self::View(view)
     }
+}
+
+/// Whether the verdict can change with time alone, even if no other node answers.
+fn has_unresolved_outage(report: &NodeReport) -> bool {
+    report
+        .instances
+        .iter()
+        .filter_map(|instance| instance.probe_outage.as_ref())
+        .any(|outage| outage.unresolved)
 }

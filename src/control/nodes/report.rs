@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::iter::once;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::NodeSettings;
@@ -133,6 +134,16 @@ pub struct ClientProbeReport {
     /// Whether the state `failing` dates from an earlier master, and `fall` runs have not failed against this one yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,
+    /// Whether the probe has run without a pause or restart since `master` replaced another node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_move: bool,
+}
+
+impl ClientProbeReport {
+    /// Returns how long `fall` runs take at most.
+    pub(super) fn time_to_fail(&self) -> Duration {
+        Duration::from_millis(self.fails_after_ms.unwrap_or_default().into())
+    }
 }
 
 /// A time in which a `client_probe` was failing.
@@ -146,6 +157,9 @@ pub struct OutageReport {
     pub until: Timestamp,
     /// The last failure, without the query of its URL.
     pub error: String,
+    /// Whether a change of master or a pause has ended the outage, and no probe is known to have succeeded since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unresolved: bool,
 }
 
 /// The link of a sync group member on which the master of the group is not heard.
@@ -254,6 +268,16 @@ impl InstanceReport {
         }
         let service = self.services.iter().find(|service| !service.state.is_known())?;
         Some(format!("state \"{}\" of service {}", service.state, service.name))
+    }
+
+    /// Returns the error of a failing client probe. Until a run against a new master has ended, that is the last
+    /// outage's.
+    pub(super) fn last_probe_error(&self) -> &str {
+        match (&self.client_probe, &self.probe_outage) {
+            (Some(probe), _) if !probe.error.is_empty() => &probe.error,
+            (_, Some(outage)) => &outage.error,
+            (_, None) => "",
+        }
     }
 
     /// Iterates over the failures that `selects_role` does not declare to be normal.

@@ -39,18 +39,30 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             .filter(|word| **word != "maintenance" && !word.starts_with('+'))
             .map(|name| Failure::Check((*name).to_owned()))
     };
+    // Such a word ends with a number of seconds before now.
+    let ago = |prefix| {
+        words.iter().find_map(|word| Some(time(NOW - word.strip_prefix(prefix)?.parse::<u64>().ok()?)))
+    };
     let instances = settings.instances.iter().map(|one| InstanceReport {
-        probe_outage: None,
-        acts_on_master: false,
+        probe_outage: ago("+outage").map(|until| OutageReport {
+            master: [192, 0, 2, 1].into(),
+            since: time(0),
+            until,
+            error: "refused".to_owned(),
+            unresolved: !words.contains(&"+resolved"),
+        }),
+        acts_on_master: words.contains(&"+acts"),
         flapping: false,
         client_probe: words.iter().find_map(|word| {
             let state = word.strip_prefix("+probe_")?.to_owned().into();
             Some(ClientProbeReport {
-                inherited: false,
+                inherited: words.contains(&"+inherited"),
+                follows_move: words.contains(&"+moved"),
                 state,
-                error: "tcp 192.0.2.100:80 failed".to_owned(),
+                error: if words.contains(&"+no_result") { "" } else { "tcp 192.0.2.100:80 failed" }
+                    .to_owned(),
                 failure: None,
-                answered_at: None,
+                answered_at: words.contains(&"+answered").then(|| time(NOW - 1)),
                 fails_after_ms: None,
             })
         }),
@@ -61,7 +73,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         }),
         name: one.name.clone(),
         state: words[0].to_owned().into(),
-        since: time(0),
+        since: ago("+since").unwrap_or(time(0)),
         priority: 200 - u8::try_from(number).unwrap(),
         holds_vip: words[0] == "master",
         maintenance: words.contains(&"maintenance"),
@@ -236,13 +248,60 @@ fn only_a_client_probe_shows_that_a_vip_is_served() {
             "warning client_probe_failed",
         ),
         // The reports are from before a failover.
-        ("master, backup +from3 +probe_failing, backup +from1", "web is held by lb1, with", ""),
+        (
+            "master +since0, backup +from3 +probe_failing, backup +from1",
+            "web is held by lb1, but has not answered since the client probe from lb2 failed",
+            "critical client_probe_failed",
+        ),
         ("master, backup +from3 +probe_passing, ?", "web is held by lb1, with", ""),
         ("backup +from2, backup +from1 +probe_passing", "web is held by lb2", ""),
     ] {
         let vip = verdict(&cluster(states));
         assert!(vip.message.starts_with(message), "{states}: {}", vip.message);
         assert_eq!(problems(&vip), expected, "{states}");
+    }
+}
+
+#[test]
+fn a_failed_client_probe_is_critical_through_a_move_until_a_probe_succeeds() {
+    for (states, is_critical) in [
+        // lb1 has failed, and lb2 takes over.
+        ("backup +since0, backup +from1 +probe_failing", true),
+        ("backup +since0, backup +outage0", true),
+        ("master, backup +outage0", true),
+        ("master, master +since0 +outage0", true),
+        ("backup +from2 +probe_pending +moved +no_result, backup +from1 +probe_failing", true),
+        ("backup +from2 +probe_pending +moved +no_result, master +since2 +outage2", true),
+        ("backup +from2 +probe_pending +moved, master +since30 +outage30", true),
+        ("backup +from2 +probe_failing +inherited +no_result +outage1, master", true),
+        // A probe has succeeded.
+        ("backup +from2 +probe_passing, master +since2 +outage2", false),
+        ("backup +from2 +probe_pending +moved +answered, master +since2 +outage2", false),
+        ("backup +from2 +probe_pending +moved, master +since2 +outage2 +resolved", false),
+        // The observer has restarted, or the outage is long past.
+        ("backup, master +since2 +outage2", false),
+        ("backup +from2 +probe_pending +no_result, master +since2 +outage2", false),
+        ("backup +from2 +probe_pending +moved, master +since90 +outage90", false),
+    ] {
+        let problems = problems(&verdict(&cluster(states)));
+        assert_eq!(problems.contains("critical client_probe_failed"), is_critical, "{states}");
+    }
+}
+
+#[test]
+fn a_script_that_only_the_master_has_gives_it_the_startup_time() {
+    for (master, observer, is_critical) in [
+        ("master +acts +since10", "", false),
+        ("backup +acts", "", false),
+        ("master +since10", "", true),
+        ("master +acts +since40", "", true),
+        ("master +acts +since10", " +answered", true),
+        ("master +acts +since10", " +inherited", true),
+        ("master +acts +since10", " +outage10", true),
+    ] {
+        let states = format!("backup +from2 +probe_failing +moved{observer}, {master}");
+        let problems = problems(&verdict(&cluster(&states)));
+        assert_eq!(problems.contains("critical client_probe_failed"), is_critical, "{states}");
     }
 }
 

@@ -19,6 +19,7 @@ use super::report::{InstanceReport, ServiceReport, SilentLink};
 use super::router::{Member, VirtualRouter};
 use super::split_brain;
 use super::topology::Topology;
+use super::unresolved_outage::UnresolvedOutage;
 use crate::api::{ReportedServiceState, Verdict, VerdictProblem, Verification, VipStatus, VipVerdict};
 
 const ADD_TO_GROUP_MASTER: &str = "Add the instance on the node that is MASTER of its sync group. If that node already has it, run `vrrpd doctor`.";
@@ -53,8 +54,14 @@ pub(super) fn assess<'a>(
             builder.check_standbys(cluster.label(master.node), Some(master), &backups);
         }
         Holder::Address(address) => builder.check_advertiser(address, &backups),
-        Holder::None => builder.no_master(),
-        Holder::Unknown => builder.unknown(&backups),
+        Holder::None => {
+            builder.no_master();
+            builder.check_unresolved_outage(None, None);
+        }
+        Holder::Unknown => {
+            builder.check_unresolved_outage(None, None);
+            builder.unknown(&backups);
+        }
     }
 
     let standbys = backups.iter().filter(|backup| backup.is_standby).count();
@@ -233,7 +240,25 @@ impl<'a> VerdictBuilder<'a> {
                 remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");
             }
             self.add(VipVerdict::MasterFailing, finding, Some(remedy));
+        } else {
+            self.check_unresolved_outage(Some(holder), master);
         }
+    }
+
+    /// Keeps reporting a failed client probe during and after a move, until a probe succeeds.
+    fn check_unresolved_outage(&mut self, holder: Option<&str>, master: Option<Member<'_>>) {
+        let Some(outage) = UnresolvedOutage::find(self.cluster, self.router, master) else { return };
+        let label = self.cluster.label(outage.observer.node);
+        self.status.verification = Verification::Failed;
+        self.status.observer = Some(label.to_owned());
+
+        let held = holder.map(|holder| format!("is held by {holder}, but ")).unwrap_or_default();
+        let text =
+            format!("{held}has not answered since the client probe from {label} failed: {}", outage.error);
+        let finding = self.finding(FindingKind::ClientProbeFailed, [outage.observer.node], &text);
+        let remedy = "This ends with the first client probe that succeeds. If it lasts, check the service and the \
+                      firewall on the master.";
+        self.add(VipVerdict::MasterFailing, finding, Some(remedy.to_owned()));
     }
 
     /// Reports a client probe that fails although that of the node `passing` succeeds.

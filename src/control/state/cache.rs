@@ -19,6 +19,7 @@ use super::history::MAX_CHANGES;
 use super::identity::Identity;
 use super::node_alerts::RaisedAlerts;
 use super::nodes::PolledNodes;
+use super::resolved_outages::ResolvedOutages;
 use super::servers::ServerCache;
 use super::status_view::{StatusView, weight};
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
@@ -57,6 +58,7 @@ pub struct StateCache {
     pub(super) overview: OverviewCache,
     pub node_alerts: RaisedAlerts,
     verdict_problems: VerdictProblems,
+    pub(super) resolved_outages: ResolvedOutages,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
@@ -83,6 +85,7 @@ impl StateCache {
 
         let added = added_names(instances, &new_names);
         for instance in &removed {
+            self.resolved_outages.remove(instance);
             // An edit such as a new VRID recreates the instance under its name.
             if added.contains(instance.name.as_str())
                 && let Some(changes) = self.changes.remove(instance.name.as_str())

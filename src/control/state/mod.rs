@@ -14,6 +14,7 @@ mod nodes;
 mod own_instances;
 mod poll_round;
 mod replies;
+mod resolved_outages;
 mod role_failures;
 mod server_failures;
 mod server_history;

@@ -106,6 +106,8 @@ fn client_probes<'a>(
             ClientProbeState::Pending(Some(failure)) => format!("not counted yet: {}", failure.text),
             ClientProbeState::Passing => "succeeded".to_owned(),
             ClientProbeState::Failing(failure) => failure.text.to_string(),
+            ClientProbeState::Inherited(None) => "no run has succeeded since the last outage".to_owned(),
+            ClientProbeState::Inherited(Some(failure)) => format!("still failing: {}", failure.text),
         };
         if let Some(vip) = probe.skipped_vip {
             detail +=

@@ -19,7 +19,7 @@ use super::flapping::Flapping;
 use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
-use crate::api::{SCHEMA, Timestamp, WallClock};
+use crate::api::{SCHEMA, Timestamp};
 use crate::nodes::{
     CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
 };
@@ -160,8 +160,8 @@ pub(crate) fn node_report<'a>(
             role_checks,
             waits_for: waits_for(status),
             services,
-            client_probe: client_probe(described, status, cache.clock()),
-            probe_outage: probe_outage(status, cache.clock()),
+            client_probe: client_probe(cache, described, status),
+            probe_outage: probe_outage(cache, described, status),
             acts_on_master: described.acts_on_master,
             flapping: flapping.contains(name),
             silent_link: silent_link(described, status),
@@ -184,34 +184,48 @@ pub(crate) fn node_report<'a>(
 }
 
 fn client_probe(
+    cache: &StateCache,
     described: &InstanceDescription,
     status: &InstanceStatus,
-    clock: WallClock,
 ) -> Option<ClientProbeReport> {
     let probe = status.client_probe.as_ref()?;
-    let failure = match &probe.state {
-        ClientProbeState::Paused(_) => return None,
-        ClientProbeState::Pending(None) | ClientProbeState::Passing => None,
-        ClientProbeState::Pending(Some(failure)) | ClientProbeState::Failing(failure) => Some(failure),
+    let state = match &probe.state {
+        ClientProbeState::Inherited(failure) if cache.resolved_outages.contains(described, status) => {
+            &ClientProbeState::Pending(failure.clone())
+        }
+        state => state,
     };
+    let failure = match state {
+        ClientProbeState::Paused(_) => return None,
+        ClientProbeState::Passing => None,
+        ClientProbeState::Pending(failure) | ClientProbeState::Inherited(failure) => failure.as_ref(),
+        ClientProbeState::Failing(failure) => Some(failure),
+    };
+
     let time_to_fail = described.client_probe.unwrap_or_default().time_to_fail();
     Some(ClientProbeReport {
-        state: (&probe.state).into(),
+        state: state.into(),
         error: failure.map(|failure| failure.text.to_string()).unwrap_or_default(),
         failure: failure.map(|failure| failure.kind),
-        answered_at: probe.answered_run.map(|began| clock.at(began)),
+        answered_at: probe.answered_run.map(|began| cache.clock().at(began)),
         fails_after_ms: Some(time_to_fail.as_millis().try_into().unwrap_or(u32::MAX)),
-        inherited: false,
+        inherited: matches!(state, ClientProbeState::Inherited(_)),
+        follows_move: probe.follows_move,
     })
 }
 
-fn probe_outage(status: &InstanceStatus, clock: WallClock) -> Option<OutageReport> {
+fn probe_outage(
+    cache: &StateCache,
+    described: &InstanceDescription,
+    status: &InstanceStatus,
+) -> Option<OutageReport> {
     let outage = status.client_probe.as_ref()?.last_outage.as_ref()?;
     Some(OutageReport {
         master: outage.master,
-        since: clock.at(outage.since),
-        until: clock.at(outage.until),
+        since: cache.clock().at(outage.since),
+        until: cache.clock().at(outage.until),
         error: outage.failure.text.to_string(),
+        unresolved: outage.is_unresolved && !cache.resolved_outages.contains(described, status),
     })
 }
 

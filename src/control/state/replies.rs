@@ -21,8 +21,8 @@ use super::role_failures::RoleFailures;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, ErrorCode, Explanation, Health, Instance, InstanceExplanation, Node,
-    NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
-    VirtualServer,
+    NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, Verification,
+    VipStatus, VirtualServer,
 };
 use crate::nodes::{InstanceReport, NodeReport, NodeView, escape, local_verdicts};
 use crate::privacy::{Audience, Client};
@@ -174,7 +174,10 @@ impl StateCache {
         let mut vips = of_cluster.unwrap_or_else(|| {
             local_verdicts(&self.nodes.own_view(node_report(self, instances(), NodeSettings::default())))
         });
-        for (vip, (instance, _)) in vips.iter_mut().zip(instances()) {
+        for (vip, (instance, status)) in vips.iter_mut().zip(instances()) {
+            if vip.verification == Verification::Verified {
+                self.resolved_outages.record_success(instance, status);
+            }
             // Names in reports are escaped and truncated.
             vip.name.clone_from(&instance.name);
             if let Some(remedy) = &mut vip.remedy {

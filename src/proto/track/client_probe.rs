@@ -12,6 +12,8 @@ use super::client_run::{ClientFailure, ClientRun};
 
 /// A master that is heard this soon after a restart of the VRRP process is taken for the one from before.
 const RESUME_TIME: Duration = Duration::from_secs(5);
+/// How long the first election may take if the nodes start together. One of them is often MASTER for a moment.
+const FIRST_ELECTION_TIME: Duration = Duration::from_secs(2);
 /// For how long a result stays valid after the next one was due. It covers a restart of the checker process.
 const RESULT_MARGIN: Duration = Duration::from_secs(6);
 
@@ -69,6 +71,9 @@ pub enum ClientProbeState {
     Passing,
     /// The probe keeps failing. This is the last failure.
     Failing(ClientFailure),
+    /// Like `Pending`, but the probe was failing before a change of master or a pause, and has not succeeded since. It
+    /// is shown as failing.
+    Inherited(Option<ClientFailure>),
 }
 
 /// The state of a client probe, and when it was entered.
@@ -81,6 +86,8 @@ pub struct ClientProbeStatus {
     /// A VIP whose lines are skipped while the others run, because the master does not have it yet.
     pub skipped_vip: Option<IpAddr>,
     pub last_outage: Option<ProbeOutage>,
+    /// Whether the probe has run without a pause since the current master replaced another one.
+    pub follows_move: bool,
 }
 
 /// A time in which a client probe was failing, and which has ended.
@@ -92,52 +99,93 @@ pub struct ProbeOutage {
     pub since: Instant,
     pub until: Instant,
     pub failure: ClientFailure,
+    /// Whether a change of master or a pause has ended the outage, and no run has succeeded since.
+    pub is_unresolved: bool,
 }
 
 /// The results of one instance's client probe.
 #[derive(Debug)]
 pub struct ClientProbeMonitor {
     timing: ClientProbeTiming,
+    /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
+    acts_on_master: bool,
     state: ClientProbeState,
     since: Instant,
     /// `None` while the probe does not run.
     observation: Option<Observation>,
     /// Until when the next master that is heard is not a new one.
     resumes_until: Option<Instant>,
+    last_holder: Option<Holder>,
+    /// Until when a change of master is part of the election that follows this node's start.
+    first_election_until: Instant,
     last_outage: Option<ProbeOutage>,
+}
+
+/// The node that is MASTER.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Holder {
+    ThisNode,
+    Other(IpAddr),
 }
 
 /// The runs against one master.
 #[derive(Debug)]
 struct Observation {
     master: IpAddr,
-    started: Instant,
-    /// Whether the master may still be starting its service.
-    is_new_master: bool,
+    follows_move: bool,
+    /// Failures are ignored before this time, unless a run has succeeded.
+    counts_from: Instant,
     last_result: Instant,
     /// When the latest run with a result began. Runs can overlap.
     newest_run: Instant,
     answered_run: Option<Instant>,
     /// When the first run began that has failed since the last success.
     first_failed_run: Option<Instant>,
+    streak: Option<Streak>,
+}
+
+/// The consecutive failures that count toward `fall`.
+#[derive(Debug)]
+struct Streak {
     failures: u32,
-    /// [`HeardMaster::adverts_received`] at the first of `failures`.
-    adverts_at_first_failure: u64,
+    /// When the first of these runs began.
+    began: Instant,
+    /// [`HeardMaster::adverts_received`] at the first failure.
+    adverts_received: u64,
 }
 
 impl ClientProbeMonitor {
-    /// How long a new master has to start its service, as its `notify_master` may do. Failures are ignored meanwhile.
+    /// How long failures are ignored while a script may be starting the new master's service. The same time applies
+    /// after a start or a pause of the observer, whose own network may not be ready.
     pub const STARTUP_TIME: Duration = Duration::from_secs(30);
+    /// The longest pause after which a probe that was failing is still failing.
+    pub const SHORT_PAUSE: Duration = Duration::from_secs(60);
 
     pub fn new(now: Instant, timing: ClientProbeTiming) -> Self {
-        let state = ClientProbeState::Pending(None);
-        Self { timing, state, since: now, observation: None, resumes_until: None, last_outage: None }
+        Self {
+            timing,
+            acts_on_master: false,
+            state: ClientProbeState::Pending(None),
+            since: now,
+            observation: None,
+            resumes_until: None,
+            last_holder: None,
+            first_election_until: now,
+            last_outage: None,
+        }
     }
 
-    /// Starts over after a reload has changed the probe. Only the last outage is kept.
+    /// Sets whether a notify script, a FIFO or a service acts on a change of master, which then has a startup time.
+    pub fn set_acts_on_master(&mut self, acts_on_master: bool) {
+        self.acts_on_master = acts_on_master;
+    }
+
+    /// Discards the runs so far, because a reload has changed the probe.
     pub fn restart(&mut self, now: Instant, timing: ClientProbeTiming) {
-        self.enter(now, ClientProbeState::Pending(None));
-        *self = Self { last_outage: self.last_outage.take(), ..Self::new(now, timing) };
+        self.enter(now, self.undecided(now, None));
+        self.timing = timing;
+        self.observation = None;
+        self.resumes_until = None;
     }
 
     /// Records that this process continues the work of an earlier one, as after an upgrade, so the master has not changed.
@@ -145,13 +193,19 @@ impl ClientProbeMonitor {
         self.resumes_until = Some(now + RESUME_TIME);
     }
 
-    /// Records that the probe cannot run. The next master that is heard counts as a new one.
+    /// Records that the probe cannot run.
     pub fn pause(&mut self, now: Instant, reason: PauseReason) {
         if reason == PauseReason::HoldsVip {
+            self.record_holder(now, Holder::ThisNode);
             self.resumes_until = None;
         }
         self.enter(now, ClientProbeState::Paused(reason));
         self.observation = None;
+    }
+
+    /// Records that a command or a failure has made this node leave MASTER, which is never part of the first election.
+    pub fn record_resignation(&mut self, now: Instant) {
+        self.first_election_until = now;
     }
 
     /// Whether the probe is paused because this node is MASTER.
@@ -165,45 +219,73 @@ impl ClientProbeMonitor {
             Some(observation) if observation.master == master.address => {
                 let validity = self.timing.period() + self.timing.timeout() + RESULT_MARGIN;
                 if now.since(observation.last_result) > validity {
-                    self.enter(now, ClientProbeState::Pending(None));
+                    self.enter(now, self.undecided(now, None));
                 }
             }
-            _ => {
-                self.enter(now, ClientProbeState::Pending(None));
-                self.observation = Some(Observation {
-                    master: master.address,
-                    started: now,
-                    is_new_master: self.resumes_until.take().is_none_or(|until| until < now),
-                    last_result: now,
-                    newest_run: now,
-                    answered_run: None,
-                    first_failed_run: None,
-                    failures: 0,
-                    adverts_at_first_failure: 0,
-                });
-            }
+            _ => self.begin_observation(now, master.address),
         }
+    }
+
+    fn begin_observation(&mut self, now: Instant, master: IpAddr) {
+        self.enter(now, self.undecided(now, None));
+
+        let follows_move = self.is_move_to(now, master);
+        self.record_holder(now, Holder::Other(master));
+        let is_resumed = self.resumes_until.take().is_some_and(|until| now <= until);
+        let has_startup_time = if follows_move { self.acts_on_master } else { !is_resumed };
+        self.observation = Some(Observation {
+            master,
+            follows_move,
+            counts_from: if has_startup_time { now + Self::STARTUP_TIME } else { now },
+            last_result: now,
+            newest_run: now,
+            answered_run: None,
+            first_failed_run: None,
+            streak: None,
+        });
+    }
+
+    /// Whether `master` replaces another node that was established as MASTER.
+    fn is_move_to(&self, now: Instant, master: IpAddr) -> bool {
+        let has_changed = self.last_holder.is_some_and(|holder| holder != Holder::Other(master));
+        has_changed && self.first_election_until <= now
+    }
+
+    fn record_holder(&mut self, now: Instant, holder: Holder) {
+        if self.last_holder.is_none() && self.resumes_until.is_none() {
+            self.first_election_until = now + FIRST_ELECTION_TIME;
+        }
+        self.last_holder = Some(holder);
     }
 
     /// Records the result of a run, while the probe can still run against `master`.
     pub fn record(&mut self, now: Instant, master: HeardMaster, run: &ClientRun) {
-        let fall = self.timing.fall();
+        let timing = self.timing;
         let Some(observation) = self.accept(now, master, run) else { return };
         let state = match run.failure.clone() {
             None => {
                 observation.record_success(run.began);
                 ClientProbeState::Passing
             }
-            Some(failure) if observation.count_failure(now, run.began, master, fall) => {
+            Some(failure) if observation.count_failure(now, run.began, master, timing) => {
                 ClientProbeState::Failing(failure)
             }
-            Some(failure) => ClientProbeState::Pending(Some(failure)),
+            Some(failure) => self.undecided(now, Some(failure)),
         };
         self.enter(now, state);
-        if run.failure.is_none()
-            && let Some(observation) = &mut self.observation
-        {
+        if run.failure.is_none() {
+            self.end_failures(now);
+        }
+    }
+
+    /// Forgets the failures before a success, once the outage has been recorded.
+    fn end_failures(&mut self, now: Instant) {
+        self.first_election_until = now;
+        if let Some(observation) = &mut self.observation {
             observation.first_failed_run = None;
+        }
+        if let Some(outage) = &mut self.last_outage {
+            outage.is_unresolved = false;
         }
     }
 
@@ -218,7 +300,7 @@ impl ClientProbeMonitor {
     ) {
         if let Some(observation) = self.accept(now, master, run) {
             observation.answered_run = None;
-            observation.failures = 0;
+            observation.streak = None;
             self.enter(now, ClientProbeState::Paused(PauseReason::Translated(destination)));
         }
     }
@@ -243,67 +325,121 @@ impl ClientProbeMonitor {
         self.observation.as_ref().is_some_and(|observation| observation.answered_run.is_some())
     }
 
+    /// Whether the master has not answered yet, and nothing on this host keeps the probe from running.
+    pub fn awaits_answer(&self) -> bool {
+        let is_paused = matches!(self.state, ClientProbeState::Paused(_));
+        self.waits_for_master() || !(is_paused || self.is_answered())
+    }
+
     /// Returns the status at `now`. `master` is the instance's current view, which may have changed since the last run.
     pub fn status(&self, now: Instant, master: Result<HeardMaster, PauseReason>) -> ClientProbeStatus {
         let mut answered_run = None;
+        let mut follows_move = false;
         let state = match (master, &self.observation) {
             (Err(reason), _) => ClientProbeState::Paused(reason),
             (Ok(master), Some(observation)) if master.address == observation.master => {
                 answered_run = observation.answered_run;
+                follows_move = observation.follows_move;
                 self.state.clone()
             }
             (Ok(_), None) if !self.waits_for_master() => self.state.clone(),
-            (Ok(_), _) => ClientProbeState::Pending(None),
+            (Ok(master), _) => {
+                follows_move = self.is_move_to(now, master.address);
+                self.undecided(now, None)
+            }
         };
+
         let since = if state == self.state { self.since } else { now };
-        ClientProbeStatus {
-            state,
-            since,
-            answered_run,
-            skipped_vip: None,
-            last_outage: self.last_outage.clone(),
-        }
+        let last_outage = self.last_outage_in(now, &state);
+        ClientProbeStatus { state, since, answered_run, skipped_vip: None, last_outage, follows_move }
     }
 
     fn waits_for_master(&self) -> bool {
         matches!(self.state, ClientProbeState::Paused(PauseReason::HoldsVip | PauseReason::NoAdverts))
     }
 
+    /// Returns the state for the time in which the runs against the current master show neither success nor an outage.
+    fn undecided(&self, now: Instant, failure: Option<ClientFailure>) -> ClientProbeState {
+        let was_failing = match &self.state {
+            ClientProbeState::Failing(_) | ClientProbeState::Inherited(_) => true,
+            ClientProbeState::Pending(_) | ClientProbeState::Passing => false,
+            ClientProbeState::Paused(_) => self
+                .last_outage
+                .as_ref()
+                .is_some_and(|outage| outage.is_unresolved && now.since(outage.until) <= Self::SHORT_PAUSE),
+        };
+        if was_failing { ClientProbeState::Inherited(failure) } else { ClientProbeState::Pending(failure) }
+    }
+
     fn enter(&mut self, now: Instant, state: ClientProbeState) {
-        let previous = std::mem::replace(&mut self.state, state);
-        if std::mem::discriminant(&previous) == std::mem::discriminant(&self.state) {
-            return;
+        if std::mem::discriminant(&state) != std::mem::discriminant(&self.state) {
+            self.last_outage = self.last_outage_in(now, &state);
+            self.since = now;
         }
-        if let ClientProbeState::Failing(failure) = previous
+        self.state = state;
+    }
+
+    /// Returns the last outage that has ended if the probe enters the state `next` at `now`.
+    fn last_outage_in(&self, now: Instant, next: &ClientProbeState) -> Option<ProbeOutage> {
+        if let ClientProbeState::Failing(failure) = &self.state
+            && !matches!(next, ClientProbeState::Failing(_))
             && let Some(observation) = &self.observation
         {
-            let since = observation.first_failed_run.unwrap_or(self.since);
-            self.last_outage = Some(ProbeOutage { master: observation.master, since, until: now, failure });
+            return Some(ProbeOutage {
+                master: observation.master,
+                since: observation.first_failed_run.unwrap_or(self.since),
+                until: now,
+                failure: failure.clone(),
+                is_unresolved: true,
+            });
         }
-        self.since = now;
+
+        let mut outage = self.last_outage.clone()?;
+        if let (ClientProbeState::Inherited(_), ClientProbeState::Paused(_)) = (&self.state, next) {
+            outage.until = now;
+        }
+        Some(outage)
     }
 }
 
 impl Observation {
     fn record_success(&mut self, began: Instant) {
-        self.is_new_master = false;
+        self.counts_from = began;
         self.answered_run = Some(began);
-        self.failures = 0;
+        self.streak = None;
     }
 
     /// Counts a failure, and returns whether the failures so far are an outage.
-    fn count_failure(&mut self, now: Instant, began: Instant, master: HeardMaster, fall: u32) -> bool {
+    fn count_failure(
+        &mut self,
+        now: Instant,
+        began: Instant,
+        master: HeardMaster,
+        timing: ClientProbeTiming,
+    ) -> bool {
         self.first_failed_run.get_or_insert(began);
-        if self.is_new_master && now.since(self.started) < ClientProbeMonitor::STARTUP_TIME {
+        if now < self.counts_from {
             return false;
         }
-        if self.failures == 0 {
-            self.adverts_at_first_failure = master.adverts_received;
-        }
-        self.failures = self.failures.saturating_add(1);
+
+        let adverts_received = master.adverts_received;
+        let streak = self.streak.get_or_insert(Streak { failures: 0, began, adverts_received });
+        streak.failures = streak.failures.saturating_add(1);
         // Without a later advert, the master or this node's link may be dead, and a failover is about to follow.
-        self.failures >= fall && master.adverts_received != self.adverts_at_first_failure
+        let is_master_alive = adverts_received != streak.adverts_received;
+        is_master_alive
+            && streak.failures >= timing.fall()
+            && began.since(streak.began) >= shortest_outage(timing)
     }
+}
+
+/// Returns the time from the first to the last of the periodic runs that make an outage. The early runs after a change
+/// of master or a reload must not shorten it.
+fn shortest_outage(timing: ClientProbeTiming) -> Duration {
+    // Even with `fall 1`, only a second run can show that the master has advertised since the first failure.
+    let periods = (timing.fall() - 1).max(1);
+    let jitter = timing.period() / 20;
+    timing.period() * periods - jitter
 }
 
 #[cfg(test)]
@@ -334,11 +470,13 @@ mod tests {
             ClientProbeState::Pending(_) => '?',
             ClientProbeState::Passing => '+',
             ClientProbeState::Failing(_) => 'F',
+            ClientProbeState::Inherited(_) => 'i',
         }
     }
 
     /// Runs the probe once for each character, and returns the state after each. `+` passes, `-` fails, `s` fails while
-    /// the master is silent, `.` gets no result, `m` fails against another master, `p` is paused, and `t` is translated.
+    /// the master is silent, `.` gets no result, `m` fails against another master, `M` passes against it, `p` is
+    /// paused, `h` holds the VIP, and `t` is translated.
     fn states(runs: &str) -> String {
         states_of(&mut monitor(), runs)
     }
@@ -348,19 +486,22 @@ mod tests {
         let mut states = String::new();
         for (run, start) in runs.chars().zip((0..).step_by(2)) {
             adverts += u64::from(run != 's');
-            let master = master(if run == 'm' { 2 } else { 1 }, adverts);
+            let master = master(if "mM".contains(run) { 2 } else { 1 }, adverts);
             let end = at(start + 1);
             if run == 'p' {
                 monitor.pause(at(start), PauseReason::NoRoute(master.address));
+            } else if run == 'h' {
+                monitor.pause(at(start), PauseReason::HoldsVip);
             } else {
                 monitor.observe(at(start), master);
             }
             if run == 't' {
                 monitor.record_translated(end, master, &run_at(start, true), master.address);
-            } else if !"p.".contains(run) {
-                monitor.record(end, master, &run_at(start, run == '+'));
+            } else if !"ph.".contains(run) {
+                monitor.record(end, master, &run_at(start, "+M".contains(run)));
             }
-            states.push(letter(&monitor.status(end, Ok(master)).state));
+            let view = if run == 'h' { Err(PauseReason::HoldsVip) } else { Ok(master) };
+            states.push(letter(&monitor.status(end, view).state));
         }
         states
     }
@@ -371,14 +512,35 @@ mod tests {
     }
 
     #[test]
-    fn a_new_master_has_thirty_seconds_to_start_its_service() {
+    fn a_new_master_has_thirty_seconds_only_if_something_acts_on_the_change() {
+        assert_eq!(states("+mmm"), "+??F");
+        assert_eq!(states("h---"), "p??F");
+
+        let mut acting = monitor();
+        acting.set_acts_on_master(true);
+        assert_eq!(states_of(&mut acting, &format!("+{}", "m".repeat(18))), format!("+{}F", "?".repeat(17)));
+    }
+
+    #[test]
+    fn an_observer_ignores_failures_for_thirty_seconds_after_its_start() {
         assert_eq!(states(&"-".repeat(18)), "?".repeat(17) + "F");
-        assert_eq!(states(&format!("+---{}", "m".repeat(18))), format!("+??F{}F", "?".repeat(17)));
+    }
+
+    #[test]
+    fn being_preempted_in_the_first_election_is_no_move() {
+        for (has_resigned, expected) in [(false, '?'), (true, 'F')] {
+            let mut monitor = monitor();
+            monitor.pause(at(0), PauseReason::HoldsVip);
+            if has_resigned {
+                monitor.record_resignation(at(0));
+            }
+            assert!(states_of(&mut monitor, "----").ends_with(expected), "{has_resigned}");
+        }
     }
 
     #[test]
     fn an_upgrade_of_the_observer_is_no_change_of_master() {
-        for (runs, expected) in [("p---", "p??F"), ("ppp---", "ppp???"), ("-mmm", "????")] {
+        for (runs, expected) in [("p---", "p??F"), ("ppp---", "ppp???"), ("-mmm", "???F")] {
             let mut monitor = monitor();
             monitor.resume(at(0));
             assert_eq!(states_of(&mut monitor, runs), expected);
@@ -391,8 +553,55 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_discards_the_failures() {
-        assert_eq!(states("+---p----"), "+??Fp????");
+    fn a_pause_discards_the_failures_that_are_no_outage_yet() {
+        assert_eq!(states("+--p----"), "+??p????");
+    }
+
+    #[test]
+    fn a_failing_probe_stays_failing_until_a_run_succeeds() {
+        for (runs, expected) in [
+            ("+---mmmM", "+??FiiF+"),
+            ("+---mMm", "+??Fi+?"),
+            ("+---p--+p-", "+??Fpii+p?"),
+            ("+---hh---", "+??FppiiF"),
+            ("+---t-", "+??Fpi"),
+            ("+---.......", "+??FFFFFFii"),
+        ] {
+            assert_eq!(states(runs), expected, "{runs}");
+        }
+    }
+
+    #[test]
+    fn only_a_long_pause_ends_the_failing_state() {
+        let pause = |runs| "h".repeat(runs);
+        assert!(states(&format!("+---{}-{}-", pause(25), pause(25))).ends_with("pi"));
+        assert!(states(&format!("+---{}-", pause(35))).ends_with("p?"));
+    }
+
+    #[test]
+    fn an_outage_is_unresolved_until_a_run_succeeds() {
+        for (runs, expected) in [("+---", true), ("+---h", true), ("+---+", false), ("+---hM", false)] {
+            let mut monitor = monitor();
+            states_of(&mut monitor, runs);
+            let outage = monitor.status(at(20), Err(PauseReason::NoAdverts)).last_outage.unwrap();
+            assert_eq!(outage.is_unresolved, expected, "{runs}");
+        }
+    }
+
+    #[test]
+    fn early_retries_do_not_shorten_an_outage() {
+        for (fall, expected) in [(3, "????F"), (2, "???FF"), (1, "???FF")] {
+            let mut monitor = ClientProbeMonitor::new(at(0), ClientProbeTiming::new(None, None, Some(fall)));
+            monitor.pause(at(0), PauseReason::HoldsVip);
+            let mut states = String::new();
+            for milliseconds in [100, 400, 700, 2700, 4700] {
+                let began = at(10) + Duration::from_millis(milliseconds);
+                let master = master(1, milliseconds);
+                monitor.record(began, master, &ClientRun { began, ..run_at(0, false) });
+                states.push(letter(&monitor.status(began, Ok(master)).state));
+            }
+            assert_eq!(states, expected, "fall {fall}");
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Engine;
 use vrrpd_proto::track::{ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey};
-use vrrpd_proto::vrrp::{Adverts, Instance};
+use vrrpd_proto::vrrp::{Adverts, Instance, Reason};
 
 use super::destinations::{Destinations, SkippedLine};
 use super::nat_check::CheckedRun;
@@ -66,6 +66,10 @@ impl Entry {
         self.key
     }
 
+    pub(super) fn set_acts_on_master(&mut self, acts_on_master: bool) {
+        self.monitor.set_acts_on_master(acts_on_master);
+    }
+
     pub(super) fn resume(&mut self, now: Instant) {
         self.monitor.resume(now);
     }
@@ -78,6 +82,13 @@ impl Entry {
     /// Records that the instance is MASTER.
     pub(super) fn record_own_vips(&mut self, now: Instant) {
         self.pause(now, PauseReason::HoldsVip);
+    }
+
+    /// Records that the instance has left MASTER for `reason`.
+    pub(super) fn record_departure(&mut self, now: Instant, reason: Reason) {
+        if !matches!(reason, Reason::HigherPriority(..) | Reason::Group) {
+            self.monitor.record_resignation(now);
+        }
     }
 
     /// Discards the results, because another node has become MASTER or is about to.

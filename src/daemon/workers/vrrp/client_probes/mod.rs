@@ -54,12 +54,14 @@ impl ClientProbes {
         let vips = VipIndex::new(model);
         let configured: FxHashMap<_, _> =
             model.client_probes.iter().map(|one| (&one.instance, one)).collect();
+        let acting = model.instances_that_act_on_master();
         let count = u32::try_from(configured.len()).unwrap_or(u32::MAX);
 
         let mut scheduled = 0;
         for (position, (id, instance)) in engine.ids().zip(engine.instances()).enumerate() {
             let Some(client_probe) = configured.get(&model.instances[position].name) else { continue };
             let mut entry = Entry::new(now, client_probe, position, engine, &vips, previous.remove(&id));
+            entry.set_acts_on_master(acting.contains(&client_probe.instance));
             if instance.is_master() {
                 entry.record_own_vips(now);
             }
@@ -91,7 +93,9 @@ impl ClientProbes {
         if let Action::Vrrp(_, action) = action {
             match action.transition() {
                 Some((State::Master, _)) => return entry.record_own_vips(kernel::now()),
-                Some(_) if entry.holds_vip() => {}
+                Some((_, notice)) if entry.holds_vip() => {
+                    entry.record_departure(kernel::now(), notice.reason)
+                }
                 _ => return,
             }
         }

@@ -10,6 +10,7 @@ use crate::harness::downloads;
 use crate::harness::node::{Node, Program};
 
 const PROBE: &str = "@vrrpd client_probe http://10.0.0.100/health?token=hunter2";
+const FAST_PROBE: &str = "@vrrpd client_probe http://10.0.0.100/ interval 0.5 timeout 1.5";
 
 #[track_caller]
 pub(super) fn wait_for_status(site: &Site, node: &Node, text: &str) {
@@ -43,12 +44,110 @@ fn without_nodes_the_observer_alerts_once_even_in_maintenance_and_across_an_upgr
     assert_eq!(check(&backup), Some(2));
 
     assert_eq!(run_command(&backup, &["upgrade"]).0, Some(0));
-    // After a change of master, this would take more than 30 s.
+    // After a restart, this would take more than 30 s.
     site.lab.wait(Duration::from_secs(25), "the outage is reported again", || check(&backup) == Some(2));
     site.lab.assert_holds(Duration::from_secs(6), "the alert stays raised", || site.alert_calls(2) == begin);
     server.respond_with(HEALTHY);
     site.wait_for_alert_calls(2, &format!("{begin}{}", begin.replace("BEGIN", "END")));
     assert!(!backup.log().contains("hunter2") && !backup.has_address(VIP));
+}
+
+/// Starts a pair whose master serves the VIP, and moves the VIP to lb2 by a check. `lines` are for lb2's instance.
+fn fail_over_to_broken_node(site: &Site, lines: &str) -> [Node; 2] {
+    let _server = Server::start(site, 1);
+    let first = site.start(1, &site.configuration(1, "", FAST_PROBE));
+    let second = site.start(2, &site.configuration(2, "", &format!("{FAST_PROBE}\n{lines}")));
+    wait_for_status(site, &second, "verified by lb2");
+    site.set_check(1, false);
+    site.lab.wait(LIMIT, "lb2 takes over", || second.has_address(VIP));
+    [first, second]
+}
+
+#[test]
+fn a_new_master_without_a_script_has_no_startup_time() {
+    let site = Site::new(2);
+    let [first, _second] = fail_over_to_broken_node(&site, "");
+    site.lab.wait(Duration::from_secs(15), "the outage is reported", || check(&first) == Some(2));
+    wait_for_status(&site, &first, "web is held by lb2, but the client probe from lb1 fails");
+}
+
+#[test]
+fn a_script_that_only_the_new_master_has_may_start_the_service_slowly() {
+    let site = Site::new(2);
+    let nodes = fail_over_to_broken_node(&site, "notify_master /bin/true");
+    wait_for_status(&site, &nodes[0], "web FAILING");
+    let is_silent = |node| !run_command(node, &["status"]).1.contains("client_probe_failed");
+    site.lab.assert_holds(Duration::from_secs(6), "no outage is reported", || nodes.iter().all(is_silent));
+}
+
+#[test]
+fn nodes_that_start_together_wait_for_their_service() {
+    let site = Site::new(2);
+    // lb2 is MASTER until the first advert of lb1.
+    let lines = format!("{FAST_PROBE}\nstate MASTER");
+    let nodes = [2, 1]
+        .map(|number| site.lab.host(number).start(Program::Subject, &site.configuration(number, "", &lines)));
+    wait_for_status(&site, &nodes[0], "not counted yet");
+    let is_silent = |node| !run_command(node, &["status"]).1.contains("client_probe_failed");
+    site.lab.assert_holds(Duration::from_secs(5), "no outage is reported", || nodes.iter().all(is_silent));
+}
+
+#[test]
+fn an_outage_stays_critical_through_a_move_until_the_probe_succeeds() {
+    let site = Site::new(2);
+    let servers = [1, 2].map(|number| Server::start(&site, number));
+    let lines = format!("{FAST_PROBE}\nnopreempt\nnotify_master /bin/true");
+    let nodes = [1, 2]
+        .map(|number| site.start(number, &site.configuration(number, &site.alert_script(number), &lines)));
+    wait_for_status(&site, &nodes[1], "verified by lb2");
+    for server in &servers {
+        server.respond_with(UNHEALTHY);
+    }
+    for number in [1, 2] {
+        site.lab.wait(LIMIT, "the alert begins", || {
+            site.alert_calls(number).contains("BEGIN client_probe_failed")
+        });
+    }
+
+    site.set_check(1, false);
+    let is_reported = |node| run_command(node, &["status", "--check"]).1.contains("client_probe_failed");
+    site.lab.assert_holds(Duration::from_secs(12), "both nodes report the outage", || {
+        nodes.iter().all(is_reported)
+    });
+    assert!(nodes[1].has_address(VIP));
+    assert!(!(site.alert_calls(1) + &site.alert_calls(2)).contains("END client_probe_failed"));
+
+    site.set_check(1, true);
+    servers[1].respond_with(HEALTHY);
+    wait_for_status(&site, &nodes[0], "verified by lb1");
+    wait_for_status(&site, &nodes[1], "verified by lb1");
+    assert!(nodes[0].stop(LIMIT).success());
+    nodes[0].restart();
+    site.lab.assert_holds(Duration::from_secs(6), "the outage is over", || !nodes.iter().any(is_reported));
+}
+
+#[test]
+fn a_failure_is_marked_as_inherited_until_it_concerns_the_new_master() {
+    let site = Site::new(3);
+    let server = Server::start(&site, 1);
+    let nodes = [1, 2, 3].map(|number| site.start(number, &site.configuration(number, "", PROBE)));
+    wait_for_status(&site, &nodes[2], "web PASSING");
+    server.respond_with(UNHEALTHY);
+    wait_for_status(&site, &nodes[2], "web FAILING");
+
+    site.set_check(1, false);
+    for is_inherited in [true, false] {
+        site.lab.wait(LIMIT, "lb3 reports the failure against lb2", || {
+            let body = get(site.lab.host(3).namespace(), "10.1.0.3:9165", "/v1/node").1;
+            let report: serde_json::Value = serde_json::from_str(&body).unwrap();
+            let (instance, probe) = (&report["instances"][0], &report["instances"][0]["client_probe"]);
+            if instance["master"] != "10.0.0.2" {
+                return false;
+            }
+            assert!(probe["state"] == "failing" && !probe.to_string().contains("503"), "{probe}");
+            (probe["inherited"] == true) == is_inherited
+        });
+    }
 }
 
 #[test]

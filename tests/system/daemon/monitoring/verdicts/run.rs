@@ -23,7 +23,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(6);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The reports must be right this soon after the facts last changed, and then stay so for `HOLD_TIME`.
 pub(super) const VERDICT_DEADLINE: Duration = Duration::from_secs(15);
-/// The deadline after a change of master, whose first failures a client probe ignores.
+/// The deadline after a change of master, whose first failures a client probe may ignore.
 pub(super) const NEW_MASTER_DEADLINE: Duration = Duration::from_secs(45);
 const HOLD_TIME: Duration = Duration::from_secs(2);
 /// The number of unplanned moves after which a node reports flapping. Each fault and each repair can cause one.
