@@ -25,10 +25,10 @@ use vrrpd_sys::os::SharedWords;
 
 use super::host_id::host_id;
 use super::state_records::{
-    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
-    LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN,
-    SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word, name_hash, read_whole,
-    session_word, state_word,
+    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, DELAYED_DRAIN_SCRIPT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS,
+    HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS,
+    SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition,
+    condition_word, name_hash, read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
@@ -148,7 +148,7 @@ pub(crate) struct StateWriter {
     words: SharedWords,
     instances: FxHashMap<InstanceId, usize>,
     groups: FxHashMap<InstanceId, usize>,
-    /// Offset of the notify script records of each instance and sync group.
+    /// Offset of the notify script records of each instance and sync group. Its [`DELAYED_DRAIN_SCRIPT`] follows them.
     scripts: FxHashMap<InstanceId, usize>,
     /// Offset of the AH sequence number record of each instance that has one.
     ah_sequences: FxHashMap<InstanceId, usize>,
@@ -218,7 +218,7 @@ impl StateWriter {
         let count = count
             + groups.len()
             + 1
-            + MAX_SCRIPTS * scripts.len()
+            + (MAX_SCRIPTS + 1) * scripts.len()
             + with_ah.len()
             + checks.len()
             + usize::from(has_takeovers);
@@ -282,9 +282,14 @@ impl StateWriter {
         }
         for id in scripts {
             let key = self.key_of(*id);
-            let saved = previous.scripts.get(old_keys.get(id).unwrap_or(&key));
+            let old_key = old_keys.get(id).unwrap_or(&key);
+            let saved = previous.scripts.get(old_key);
             self.scripts.insert(*id, offset);
             offset = self.write_scripts(offset, key, saved.map_or(&[], Vec::as_slice));
+
+            let is_delayed = previous.delayed_drain_scripts.contains(old_key);
+            self.write(offset + 2, &[DELAYED_DRAIN_SCRIPT]);
+            offset = self.write(offset, &[key, is_delayed.into(), DELAYED_DRAIN_SCRIPT]);
         }
         for id in with_ah {
             let key = self.key_of(*id);
@@ -450,6 +455,17 @@ impl StateWriter {
             }
         }
         scripts
+    }
+
+    /// Records whether the `notify_drain` of an instance or sync group waits for a client probe.
+    pub(crate) fn record_delayed_drain_script(&self, id: InstanceId, is_delayed: bool) {
+        self.store(self.scripts.get(&id), MAX_SCRIPTS * RECORD_WORDS + 1, is_delayed.into());
+    }
+
+    /// Returns the instances and sync groups whose `notify_drain` is recorded as waiting for a client probe.
+    pub(crate) fn delayed_drain_scripts(&self) -> Vec<InstanceId> {
+        let keys = self.records().delayed_drain_scripts;
+        self.scripts.keys().copied().filter(|id| keys.contains(&self.key_of(*id))).collect()
     }
 
     /// Whether the state file has a record for this instance or sync group.

@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use siphasher::sip::SipHasher13;
 use tracing::warn;
 use vrrpd_model::config::InstanceKey;
@@ -69,6 +69,9 @@ const OVERTAKEN_SCRIPT: u64 = 77;
 /// Record type of an instance with `auth_type AH`. The record holds its key hash, and the last sequence number that it
 /// has sent or 0. Versions up to 1.1.0 ignore it.
 pub(crate) const AH_SEQUENCE: u64 = 78;
+/// Record type of an instance or sync group with notify scripts. The record holds the hash that identifies it, and 1
+/// while its `notify_drain` waits for a client probe. Versions up to 1.2.0 ignore it.
+pub(crate) const DELAYED_DRAIN_SCRIPT: u64 = 79;
 /// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
 /// MASTER, FAULT, BACKUP and MASTER.
 pub(crate) const MAX_SCRIPTS: usize = 8;
@@ -115,6 +118,8 @@ pub(crate) struct Records {
     pub(crate) groups: FxHashMap<u64, Record>,
     /// The latest notify scripts of each instance and sync group, which may have exited.
     pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
+    /// The instances and sync groups whose `notify_drain` waits for a client probe.
+    pub(crate) delayed_drain_scripts: FxHashSet<u64>,
     /// The last AH sequence number that each instance has sent.
     pub(crate) ah_sequences: FxHashMap<u64, u32>,
     /// Whether each BFD session is up.
@@ -155,6 +160,7 @@ impl Records {
                     let script = SavedScript { process, is_overtaken: kind == OVERTAKEN_SCRIPT };
                     records.scripts.entry(key).or_default().push(script);
                 }
+                [key, 1, DELAYED_DRAIN_SCRIPT] => drop(records.delayed_drain_scripts.insert(key)),
                 [key, sequence, AH_SEQUENCE] => {
                     records.ah_sequences.extend(u32::try_from(sequence).ok().map(|sequence| (key, sequence)));
                 }
@@ -194,6 +200,9 @@ impl Records {
             records.instances.extend(old.get(&old_hash).map(|record| (hash, *record)));
             if let Some(scripts) = records.scripts.remove(&old_hash) {
                 records.scripts.insert(hash, scripts);
+            }
+            if records.delayed_drain_scripts.remove(&old_hash) {
+                records.delayed_drain_scripts.insert(hash);
             }
         }
         records
@@ -257,6 +266,7 @@ impl Records {
         for (&key, scripts) in &self.scripts {
             entries.extend(scripts.iter().map(|script| script.to_record(key)));
         }
+        entries.extend(self.delayed_drain_scripts.iter().map(|&key| [key, 1, DELAYED_DRAIN_SCRIPT]));
         entries.push(HAS_NOTIFICATIONS);
 
         for (&key, &is_up) in &self.sessions {

@@ -23,7 +23,7 @@ use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::takeover_status::TakeoverStatus;
 use super::taps::{self, Tap};
 use super::tracking::Tracking;
-use crate::drain::Drains;
+use crate::drain::{DrainStatus, Drains};
 use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
@@ -98,6 +98,12 @@ impl<'a> EngineView<'a> {
     /// Returns the VIPs that are on `lo`, because their instances are draining.
     pub fn draining_vips(self) -> impl Iterator<Item = IpAddr> {
         self.drains.draining_vips()
+    }
+
+    /// Returns when the drain of an instance ends at the latest, if it is draining.
+    pub fn drain_end(self, id: InstanceId) -> Option<Instant> {
+        let DrainStatus::Draining { until, .. } = self.drains.status(id)? else { return None };
+        Some(until)
     }
 
     /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.

@@ -131,6 +131,7 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
     let instances = [(build_hash(&all[0].1), master(7))].into_iter().collect();
     let known = Records {
         ah_sequences: FxHashMap::default(),
+        delayed_drain_scripts: [3].into_iter().collect(),
         checks: FxHashMap::default(),
         instances,
         sessions: [(name_hash("b"), true)].into_iter().collect(),

@@ -23,6 +23,7 @@ use vrrpd_sys::{os, process_settings, resident_code};
 
 use super::client_probes::{CheckedRun, ClientProbes};
 use super::default_routes::DefaultRouteMonitor;
+use super::drain_notices::DrainNotices;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
 use super::probe_results::{ProbeResults, ResultBatch};
@@ -116,6 +117,7 @@ struct Worker {
     sessions: Listener,
     probes: ProbeResults,
     client_probes: ClientProbes,
+    drain_notices: DrainNotices,
     signals: Signals,
     dumps: DumpWriter,
     /// The connection to the rollback process, until the supervisor confirms an upgrade.
@@ -210,6 +212,7 @@ impl Worker {
             sessions,
             probes,
             client_probes: ClientProbes::default(),
+            drain_notices: DrainNotices::default(),
             signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
@@ -225,6 +228,7 @@ impl Worker {
         let engine = worker.driver.engine();
         worker.probes.configure(engine);
         worker.client_probes.configure(kernel::now(), engine);
+        worker.drain_notices.configure(engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
         for change in links {
             worker.handle_link_event(change);
@@ -260,6 +264,7 @@ impl Worker {
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
         self.handle(Event::Start(&resume));
+        self.drain_notices.resume(kernel::now(), self.driver.engine(), self.saved.states());
         // An upgrade may have removed the keyword from the configuration.
         if self.driver.engine().model().global.has_drain_connections || !resume.instances.is_empty() {
             self.executor.sweep_drains();
@@ -307,6 +312,7 @@ impl Worker {
             self.reloader.deadline(),
             self.tap.deadline(),
             self.client_probes.deadline(),
+            self.drain_notices.deadline(),
             self.delayed_stop.map(|(at, _)| at),
         ]);
         let event = async {
@@ -465,6 +471,13 @@ impl Worker {
         }
     }
 
+    fn run_delayed_drain_scripts(&mut self) {
+        let (engine, states) = (self.driver.engine(), self.saved.states());
+        for action in self.drain_notices.take_due(kernel::now(), engine, &self.client_probes, states) {
+            self.executor.perform(action, &mut self.driver, states);
+        }
+    }
+
     fn notify_node_alerts(&mut self, updates: &[NodeAlertUpdate]) {
         let engine = self.driver.engine();
         for (id, instance) in engine.ids().zip(engine.instances()) {
@@ -528,6 +541,7 @@ impl Worker {
         self.handle_packets_and_timers();
         // A timer can change a service or a lease without producing an action.
         self.save_takeovers();
+        self.run_delayed_drain_scripts();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.request_client_probes();
@@ -640,7 +654,9 @@ impl Worker {
                 self.saved.record(&action);
                 self.reporter.record(&action, driver.engine());
                 self.client_probes.record_action(&action);
-                results.extend(self.executor.perform(action, driver, self.saved.states()));
+                let states = self.saved.states();
+                let action = self.drain_notices.pass(action, driver.engine(), &self.client_probes, states);
+                results.extend(action.and_then(|action| self.executor.perform(action, driver, states)));
             });
             let Some(result) = results.pop_front() else { return };
             self.driver.handle(result);
@@ -668,6 +684,7 @@ impl Worker {
         let engine = self.driver.engine();
         self.probes.configure(engine);
         self.client_probes.configure(kernel::now(), engine);
+        self.drain_notices.configure(engine);
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));

@@ -74,6 +74,15 @@ impl Entry {
         self.monitor.resume(now);
     }
 
+    pub(super) fn awaits_answer(&self) -> bool {
+        self.monitor.awaits_answer()
+    }
+
+    /// Whether runs have been started since the last pause, or the first one against a new master is about to be.
+    pub(super) fn is_running(&self) -> bool {
+        self.monitor.is_running() || self.phase == Phase::FirstOfNewMaster
+    }
+
     /// Whether the instance was MASTER when this entry last saw it.
     pub(super) fn holds_vip(&self) -> bool {
         self.monitor.holds_vip()

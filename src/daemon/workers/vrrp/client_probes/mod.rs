@@ -79,6 +79,17 @@ impl ClientProbes {
         self.entries.is_empty()
     }
 
+    /// Whether the instance has a probe that no master has answered since the last change, and that runs once one is
+    /// heard.
+    pub(super) fn awaits_answer(&self, id: InstanceId) -> bool {
+        self.entries.get(&id).is_some_and(Entry::awaits_answer)
+    }
+
+    /// Like [`Self::awaits_answer`], but false while no master is heard.
+    pub(super) fn is_running_unanswered(&self, id: InstanceId) -> bool {
+        self.entries.get(&id).is_some_and(|entry| entry.is_running() && entry.awaits_answer())
+    }
+
     /// Records that this process continues with the instances of an earlier one.
     pub(super) fn resume(&mut self, now: Instant) {
         for entry in self.entries.values_mut() {

@@ -6,6 +6,7 @@ mod site;
 mod alerts;
 mod client_probes;
 mod commands;
+mod drain_scripts;
 mod drift;
 mod flapping;
 mod listeners;
