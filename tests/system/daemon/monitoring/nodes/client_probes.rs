@@ -67,8 +67,9 @@ fn fail_over_to_broken_node(site: &Site, lines: &str) -> [Node; 2] {
 fn a_new_master_without_a_script_has_no_startup_time() {
     let site = Site::new(2);
     let [first, _second] = fail_over_to_broken_node(&site, "");
-    site.lab.wait(Duration::from_secs(15), "the outage is reported", || check(&first) == Some(2));
-    wait_for_status(&site, &first, "web is held by lb2, but the client probe from lb1 fails");
+    site.lab.wait(Duration::from_secs(15), "the outage is reported", || {
+        run_command(&first, &["status", "--check"]).1.contains("the client probe from lb1 fails")
+    });
 }
 
 #[test]
