@@ -7,29 +7,50 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::unistd::{Gid, Group};
-use vrrpd_control::client::{self, ClientError};
+use vrrpd_control::api::{Report, json_line};
+use vrrpd_control::client::{self, ClientError, Reply};
+use vrrpd_control::moves::MoveKind;
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 use vrrpd_model::text::visible;
 
 use super::denial::Denial;
 use super::outcome::visible_lines;
 use super::query::describe_unreachable;
-use super::{Outcome, drain_wait, progress};
+use super::{Outcome, drain_wait, interruption, progress};
 use crate::exit::Exit;
 
 /// The largest number of instances and sync groups that an error lists.
 const MAX_LISTED_NAMES: usize = 20;
+const INTERRUPTED: &str = "Interrupted. vrrpd continues the command: it verifies the move, and undoes it if necessary. \
+    `vrrpd why` shows the result.";
 
 /// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
 pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Exit {
     let socket = read_socket.with_file_name(COMMAND_SOCKET);
+    if MoveKind::of(command).is_some() {
+        interruption::explain(INTERRUPTED);
+    }
     let send = || client::send(&socket, command);
     let reply = match command.progress().filter(|_| !json) {
         Some(message) => progress::show_while(&message, read_socket, instances_of(command), send),
         None => send(),
     };
+    match (command, reply) {
+        (ControlCommand::Maintenance { on: true, names, .. }, Ok(reply)) if reply.value.done => {
+            wait_for_drains(names, MoveKind::of(command).is_some(), json, reply, read_socket)
+        }
+        (_, reply) => describe_reply(command, json, reply, read_socket).print_reply(),
+    }
+}
+
+fn describe_reply(
+    command: &ControlCommand,
+    json: bool,
+    reply: Result<Reply<Report>, ClientError>,
+    read_socket: &Path,
+) -> Outcome {
     let is_preview = matches!(command, ControlCommand::Reload { dry_run: true, .. });
-    let outcome = match reply {
+    match reply {
         Ok(reply) if json || is_preview || reply.value.done => {
             let status = if reply.value.done { Exit::Success } else { Exit::Failure };
             let text = if json { reply.json } else { visible_lines(&reply.value.message) };
@@ -45,23 +66,35 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         Err(ClientError::Rejected(404, error)) if !instances_of(command).is_empty() => {
             Outcome::error(Exit::Usage, format!("{error}\n{}", describe_valid_names(command, read_socket)))
         }
-        Err(error) => outcome_of(&error, &socket),
-    };
-    let status = outcome.print_reply();
-    match command {
-        ControlCommand::Maintenance { on: true, names, .. } if status == Exit::Success => {
-            wait_for_drains(names, json, read_socket)
-        }
-        _ => status,
+        Err(error) => outcome_of(&error, &read_socket.with_file_name(COMMAND_SOCKET)),
     }
 }
 
-fn wait_for_drains(names: &[String], json: bool, read_socket: &Path) -> Exit {
-    match drain_wait::wait(read_socket, names, !json) {
-        Ok(Some(ending)) if !json => Outcome::output(ending).print_reply(),
-        Ok(_) => Exit::Success,
-        Err(error) => Outcome::failure(error.to_string()).print_reply(),
+/// Completes a `maintenance on` that has succeeded so far. Its JSON is printed last, because the move can still fail.
+fn wait_for_drains(
+    names: &[String],
+    is_verified: bool,
+    json: bool,
+    reply: Reply<Report>,
+    read_socket: &Path,
+) -> Exit {
+    if !json {
+        let status = Outcome::output(visible_lines(&reply.value.message)).print_reply();
+        if status != Exit::Success {
+            return status;
+        }
     }
+
+    let outcome = match drain_wait::wait(read_socket, names, is_verified, !json) {
+        Ok(_) if json => Outcome::output(reply.json),
+        Ok(ending) => Outcome::output(ending.unwrap_or_default()),
+        Err(error) if json => {
+            let report = Report::of_move(error.state(), error.to_string());
+            Outcome { status: Exit::Failure, ..Outcome::output(json_line(&report)) }
+        }
+        Err(error) => Outcome::failure(error),
+    };
+    outcome.print_reply()
 }
 
 /// Returns the instances and sync groups that `command` moves between nodes.

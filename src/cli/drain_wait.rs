@@ -1,11 +1,12 @@
-//! Makes `vrrpd maintenance on` wait until the instances have drained their TCP connections.
+//! Makes `vrrpd maintenance on` wait until the instances have drained their TCP connections, and until the daemon
+//! has verified that their VIPs are still served.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use vrrpd_control::api::{DrainRole, Instance, Node, Problem};
+use vrrpd_control::api::{DrainRole, Instance, LastMove, MoveState, Node, Problem, Verification, VipVerdict};
 use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::text::describe_drain;
 use vrrpd_model::text::visible;
@@ -14,6 +15,8 @@ use vrrpd_proto::health::Code;
 use super::stream::Stream;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The same after the drain, when only one run of the client probe is awaited.
+const FINAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The time between two lines of progress on a terminal, and in a pipe or file.
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(2);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -22,20 +25,38 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit on the instances that one line describes.
 const MAX_INSTANCES: usize = 3;
 
-/// The end of a drain could not be observed.
+/// Why the node must not be taken out of service yet.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "maintenance mode is on, but connections may still be draining, because the status is unavailable: {0}"
-)]
-pub(super) struct StatusUnavailable(String);
+pub(super) enum DrainError {
+    #[error(
+        "maintenance mode is on, but connections may still be draining, because the status is unavailable: {0}"
+    )]
+    StatusUnavailable(String),
+    #[error("{}", .0.message)]
+    MoveFailed(LastMove),
+    #[error("maintenance mode is on, but {0}")]
+    NotServed(String),
+}
+
+impl DrainError {
+    pub(super) fn state(&self) -> MoveState {
+        match self {
+            Self::MoveFailed(last) => last.verification.clone(),
+            Self::StatusUnavailable(_) | Self::NotServed(_) => MoveState::Failed,
+        }
+    }
+}
 
 /// Waits until none of the instances or sync groups in `names` is draining; no name selects all. Prints why
 /// connections break, as soon as that is known. Returns a line that describes the end of the drain, if there was one.
+///
+/// If the command `is_verified`, the VIPs must be served when the drain has ended.
 pub(super) fn wait(
     socket: &Path,
     names: &[String],
+    is_verified: bool,
     shows_progress: bool,
-) -> Result<Option<String>, StatusUnavailable> {
+) -> Result<Option<String>, DrainError> {
     let interval = if Stream::Stderr.is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL };
     let mut last_status = Instant::now();
     let mut last_line: Option<Instant> = None;
@@ -43,17 +64,22 @@ pub(super) fn wait(
     loop {
         match status(socket, names) {
             Ok(node) => {
-                let mut draining = node.instances;
-                print(&ending.new_warnings(&draining));
-                draining
-                    .retain(|one| one.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining));
+                last_status = Instant::now();
+                print(&ending.new_warnings(&node.instances));
+                let is_verifying = is_verified && is_being_verified(&node)?;
+                let draining: Vec<Instance> =
+                    node.instances.iter().filter(|one| is_draining(one)).cloned().collect();
+                if draining.is_empty() && is_verifying {
+                    thread::sleep(FINAL_POLL_INTERVAL);
+                    continue;
+                }
                 if draining.is_empty() {
-                    return Ok(ending.describe());
+                    let outage = ending.outage(&node).filter(|_| is_verified);
+                    return outage.map_or_else(|| Ok(ending.describe()), Err);
                 }
 
                 ending.record(&draining);
                 print(&ending.new_script_failures(&node.health.problems));
-                last_status = Instant::now();
                 if shows_progress
                     && last_line.is_none_or(|at| at.elapsed() >= interval)
                     && let Some(line) = progress_line(&draining)
@@ -69,7 +95,20 @@ pub(super) fn wait(
     }
 }
 
-/// The command has succeeded already, so a failed write is not an error.
+fn is_draining(instance: &Instance) -> bool {
+    instance.drain.as_ref().is_some_and(|drain| drain.role == DrainRole::Draining)
+}
+
+/// Returns whether the daemon is still verifying a move, or the failure with which that has ended.
+fn is_being_verified(node: &Node) -> Result<bool, DrainError> {
+    let mut moves = node.instances.iter().filter_map(|instance| instance.last_move.as_deref());
+    match moves.clone().find(|last| last.verification.is_failure()) {
+        Some(failed) => Err(DrainError::MoveFailed(failed.clone())),
+        None => Ok(moves.any(|last| last.verification == MoveState::Verifying)),
+    }
+}
+
+/// Progress is optional, so a failed write is not an error.
 fn print(lines: &str) {
     drop(Stream::Stderr.write(lines.as_bytes()));
 }
@@ -125,6 +164,17 @@ impl Ending {
         }
     }
 
+    /// Returns the outage of a drained instance that the daemon has not verified to the end, as after an upgrade.
+    fn outage(&self, node: &Node) -> Option<DrainError> {
+        let unverified =
+            node.instances.iter().filter(|one| one.last_move.is_none() && self.drained.contains(&one.name));
+        let names: HashSet<&String> = unverified.map(|instance| &instance.name).collect();
+        let mut vips = node.vips.iter().filter(|vip| names.contains(&vip.name));
+        let vip =
+            vips.find(|vip| vip.verdict == VipVerdict::NoMaster || vip.verification == Verification::Failed)?;
+        Some(DrainError::NotServed(vip.message.clone()))
+    }
+
     fn describe(&self) -> Option<String> {
         match self.left_at_limit.values().sum::<u64>() {
             _ if self.drained.is_empty() => None,
@@ -138,11 +188,11 @@ impl Ending {
     }
 }
 
-fn status(socket: &Path, names: &[String]) -> Result<Node, StatusUnavailable> {
-    let unavailable = |error: ClientError| StatusUnavailable(error.to_string());
+fn status(socket: &Path, names: &[String]) -> Result<Node, DrainError> {
+    let unavailable = |error: ClientError| DrainError::StatusUnavailable(error.to_string());
     let node = client::status(socket, names).map_err(unavailable)?.value;
     if let Some(error) = &node.error {
-        return Err(StatusUnavailable(error.to_string()));
+        return Err(DrainError::StatusUnavailable(error.to_string()));
     }
     Ok(node)
 }

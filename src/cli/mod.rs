@@ -21,6 +21,7 @@ mod getopt;
 mod help;
 mod info;
 mod input_files;
+mod interruption;
 mod invocation;
 mod keepalived;
 mod lint_policy;

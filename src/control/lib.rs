@@ -1,7 +1,8 @@
 //! The interfaces through which operators and programs observe and control a running daemon: the HTTP API and its client,
 //! Prometheus metrics, the status page, SNMP and D-Bus.
 //!
-//! This crate makes no VRRP decisions, and receives no configured passwords or keys. `privacy` restricts script output.
+//! The crate also has the state machine that verifies moves, which the supervisor runs. The control process makes no
+//! VRRP decisions, and receives no configured passwords or keys. `privacy` restricts script output.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -10,6 +11,7 @@ pub mod client;
 mod dbus;
 mod diagnosis;
 mod metrics;
+pub mod moves;
 pub mod nodes;
 mod privacy;
 mod server;
@@ -18,7 +20,6 @@ mod state;
 #[cfg(test)]
 mod test_support;
 pub mod text;
-pub mod verification;
 mod web;
 
 pub use api::{
@@ -26,9 +27,9 @@ pub use api::{
 };
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
-    COMMAND_SOCKET, Conclusion, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery,
-    answer_handover_query, answer_reload_query, handed_over, named_peers, observe_vips, outcome_of,
-    read_command, serve, serve_connection, serve_privileged, serve_remote, write_outcome,
+    COMMAND_SOCKET, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery, answer_handover_query,
+    answer_reload_query, observe_vips, outcome_of, read_command, serve, serve_connection, serve_privileged,
+    serve_remote, write_outcome,
 };
 pub use snmp::Agent;
 pub use state::{

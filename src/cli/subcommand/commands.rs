@@ -26,7 +26,7 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// With client_probe, the command then waits until the probe gets an answer from the new master. If the probe gets no
     /// answer, the exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is
-    /// healthy. --back is verified only with `nodes`.
+    /// healthy. --back is verified only with `nodes`. The daemon completes the command even if you interrupt it.
     Switchover {
         #[command(flatten)]
         instances: Instances,
@@ -61,11 +61,13 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// With client_probe, `on` then waits until the probe gets an answer from the new master. If the probe gets no answer, the
     /// exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is healthy. With
-    /// drain_connections, the command finally waits until this node's TCP connections have ended.
+    /// drain_connections, the command finally waits until this node's TCP connections have ended, and fails if the probe gets
+    /// no answer by then. The daemon completes the command even if you interrupt it.
     ///
-    /// `off` lets the instances take part in elections again. If the configuration has a `nodes` line, `off` is refused when
-    /// it would cause a split brain or drop a VIP; --force overrides that. With `nodes` and client_probe, `off` also waits if
-    /// this node is about to preempt, and verifies that move in the same way.
+    /// `off` lets the instances take part in elections again. It waits up to 30 s for this node's health checks, and is refused
+    /// if they still fail. If the configuration has a `nodes` line, `off` is also refused when it would cause a split brain or
+    /// drop a VIP. --force overrides both. With `nodes` and client_probe, `off` also waits if this node is about to preempt, and
+    /// verifies that move in the same way.
     Maintenance {
         /// Whether to enter or leave maintenance
         #[arg(value_name = "MODE")]
@@ -84,7 +86,8 @@ pub(in crate::cli) enum CommandArgs {
         /// Release the VIPs immediately, which is faster but leaves a gap and drains no connection
         #[arg(long)]
         release: bool,
-        /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a service fails
+        /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a service fails.
+        /// Leave it without checking any node
         #[arg(long)]
         force: bool,
         /// Do not wait for a client probe to verify the move. Implied by --force

@@ -103,7 +103,7 @@ pub enum ControlCommand {
         #[serde(default)]
         release: bool,
         /// Enter maintenance even if no other node takes over, or its checks seem to be failing. Leave it without
-        /// checking the other nodes.
+        /// checking any node.
         #[serde(default)]
         force: bool,
         /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.

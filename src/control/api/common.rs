@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use chrono::{DateTime, Local, SecondsFormat, Utc};
+use chrono::{DateTime, Local, SecondsFormat, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Secret;
 use vrrpd_model::units::Instant;
@@ -34,6 +34,12 @@ impl Timestamp {
     pub(crate) fn from_unix(time: Duration) -> Self {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         Self(DateTime::from_timestamp(seconds, time.subsec_nanos()).unwrap_or_default())
+    }
+
+    /// Returns the time that is `duration` later, or this one if that is out of range.
+    pub(crate) fn plus(self, duration: Duration) -> Self {
+        let delta = TimeDelta::from_std(duration).ok();
+        delta.and_then(|delta| self.0.checked_add_signed(delta)).map_or(self, Self)
     }
 
     /// Formats the time in the local time zone with a `strftime` pattern.

@@ -8,6 +8,7 @@ mod drain;
 mod health;
 mod hiccup;
 mod monitors;
+mod moves;
 mod nodes;
 mod open_enum;
 mod reply;
@@ -30,6 +31,7 @@ pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem};
 pub use hiccup::Hiccup;
 pub use monitors::{Check, ClientProbe, Monitors, TrackFile, TrackProcess};
+pub use moves::LastMove;
 pub use nodes::{ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
@@ -38,7 +40,7 @@ pub(crate) use selector::{Selector, split_server_name};
 pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub use states::{
-    BfdState, CheckOutcome, CheckState, ClientProbeState, DrainRole, HistoryState, InstanceState,
+    BfdState, CheckOutcome, CheckState, ClientProbeState, DrainRole, HistoryState, InstanceState, MoveState,
     RealServerState, ReportedServiceState, Verification, VirtualServerState,
 };
 pub use status::{

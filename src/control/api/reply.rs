@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use super::codes::ErrorCode;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
 use vrrpd_proto::plan::Plan;
+
+use super::codes::ErrorCode;
+use super::states::MoveState;
 
 /// Version of the JSON schema.
 pub(crate) const SCHEMA: u8 = 1;
@@ -76,6 +78,8 @@ pub enum Outcome {
     Done(String),
     /// The command was attempted and failed. The message describes the resulting state.
     Failed(String),
+    /// The command has moved VIPs, or has consulted the client probes. `state` tells whether it has succeeded.
+    Moved { state: MoveState, message: String },
     /// A reload or its preview has ended.
     Planned { done: bool, message: String, plan: Box<Plan> },
     /// The command was rejected, and nothing was changed.
@@ -113,9 +117,49 @@ pub struct Report {
     pub done: bool,
     /// The result of the command, or the state that a failed command has left.
     pub message: String,
+    /// What the client probes have shown. Omitted unless `switchover` or `maintenance` has consulted them, or has
+    /// handed a VIP to another node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<MoveState>,
+}
+
+impl Report {
+    pub(crate) fn new(done: bool, message: String) -> Self {
+        Self { schema: SCHEMA, done, message, verification: None }
+    }
+
+    pub fn of_move(state: MoveState, message: String) -> Self {
+        Self { schema: SCHEMA, done: !state.is_failure(), message, verification: Some(state) }
+    }
 }
 
 impl Outcome {
+    pub fn is_success(&self) -> bool {
+        match self {
+            Self::Done(_) => true,
+            Self::Failed(_) | Self::Refused { .. } => false,
+            Self::Moved { state, .. } => !state.is_failure(),
+            Self::Planned { done, .. } => *done,
+        }
+    }
+
+    /// Appends a line to the message of a command that was attempted.
+    pub fn add_line(&mut self, line: &str) {
+        if let Self::Done(message) | Self::Failed(message) | Self::Moved { message, .. } = self {
+            *message = format!("{message}\n{line}");
+        }
+    }
+
+    pub fn into_message(self) -> String {
+        match self {
+            Self::Done(message)
+            | Self::Failed(message)
+            | Self::Moved { message, .. }
+            | Self::Planned { message, .. }
+            | Self::Refused { message, .. } => message,
+        }
+    }
+
     /// Creates the outcome of a rejected command that has no "did you mean" suggestion.
     pub fn refused(why: RefusalReason, message: impl Into<String>) -> Self {
         Self::Refused { why, message: message.into(), did_you_mean: None }

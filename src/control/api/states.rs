@@ -246,6 +246,28 @@ open_enum! {
     }
 }
 
+open_enum! {
+    /// What the client probes have shown about a move.
+    MoveState {
+        /// The daemon is still waiting for an answer, or for the end of the drain.
+        Verifying = "verifying",
+        /// A client probe has received an answer from the new master.
+        Verified = "verified",
+        /// No node could probe the new master, or the verification was skipped.
+        Unverified = "unverified",
+        /// The VIP is not known to be served, and the move was not undone.
+        Failed = "failed",
+        /// The move has failed, and was undone.
+        Undone = "undone",
+    }
+}
+
+impl MoveState {
+    pub fn is_failure(&self) -> bool {
+        matches!(self, Self::Failed | Self::Undone)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use chrono::Utc;
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,7 @@ use super::drain::Drain;
 use super::health::{Health, Problem};
 use super::hiccup::Hiccup;
 use super::monitors::Monitors;
+use super::moves::LastMove;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
 use super::states::InstanceState;
@@ -143,6 +145,10 @@ pub struct Instance {
     /// Set in maintenance: the instance does not become MASTER, even if no other node does.
     #[serde(default)]
     pub maintenance: Option<Box<AdminStatus>>,
+    /// The verification of the last `switchover`, `maintenance` or automatic switchover on this node. Omitted after a
+    /// restart or upgrade, and if there was nothing to verify.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_move: Option<Arc<LastMove>>,
     /// Conflicts with other hosts, such as split brain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<Conflict>,

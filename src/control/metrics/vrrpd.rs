@@ -41,7 +41,10 @@ pub(super) fn write(
     }
     // Prometheus's `increase` misses the first event of a series that appears with the value 1.
     for (described, _) in instances {
+        let automatic: &[&str] =
+            if described.has_failover { &[Reason::ClientProbe(None).code()] } else { &[] };
         for (state, reasons) in [
+            (InstanceState::Backup, automatic),
             (InstanceState::Master, &Reason::TAKEOVER_CODES[..]),
             (InstanceState::Backup, &Reason::COMMANDED_CODES[..]),
         ] {
@@ -184,8 +187,7 @@ fn vips(mut family: Family<'_>, addresses: &[Vip<'_>], states: &[State]) {
     for Vip { instance: (described, status), address, .. } in addresses {
         let address = address.split('/').next().unwrap_or_default();
         // An instance in maintenance, or kept out of the election by its services, cannot take over a VIP.
-        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-        let is_eligible = !abstains && !has_admin_state(status, AdminState::Maintenance);
+        let is_eligible = !status.abstains() && !has_admin_state(status, AdminState::Maintenance);
         // The same VIP may be configured on two interfaces.
         if seen.insert((&described.name, address)) {
             let is_set = is_eligible && states.contains(&status.state);

@@ -68,6 +68,11 @@ impl<'a> Cluster<'a> {
         self.views[node].report()
     }
 
+    /// Returns when the current report of another node first arrived.
+    pub(super) fn received_at(&self, node: usize) -> Option<Timestamp> {
+        if let Contact::Seen { at, .. } = self.views[node].contact { Some(at) } else { None }
+    }
+
     pub(super) fn has_ever_answered(&self, node: usize) -> bool {
         self.views[node].name().is_some()
     }

@@ -3,12 +3,14 @@
 //! `topology` matches the instances of the nodes. `readiness` lists the obstacles to moving VIPs to a node, and
 //! `purpose` has the table of those that each view and command tolerates.
 //!
-//! Nothing here does I/O, and nothing here affects an election.
+//! Nothing here does I/O.
 
 mod assessment;
 mod backups;
 mod cluster;
 mod drift;
+mod evidence;
+mod failover_observation;
 mod finding;
 mod forecast;
 mod holder;
@@ -19,6 +21,7 @@ mod observers;
 mod obstacle;
 mod overview;
 mod overview_cache;
+mod own_member;
 mod progress;
 mod purpose;
 mod readiness;
@@ -40,18 +43,22 @@ mod view;
 
 pub use assessment::Assessment;
 pub(crate) use assessment::local_verdicts;
+pub(crate) use evidence::Evidence;
+pub(crate) use failover_observation::{FailoverObservation, Outage};
 pub use finding::{Finding, FindingKind};
 #[cfg(test)]
 pub(crate) use observation::InstanceObservation;
 pub use observation::UnitObservation;
-pub(crate) use observation::{Evidence, OwnInstance, OwnProbe, Role, observe};
+pub(crate) use observation::{Role, observe};
 pub(crate) use observers::probe_remedy;
 pub(crate) use overview_cache::OverviewCache;
+pub(crate) use own_member::{OwnInstance, OwnProbe};
 pub use progress::Progress;
 pub use reload::ReloadQuery;
 pub(crate) use report::escape;
 pub use report::{
-    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
+    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, PausedProbe, ServiceReport,
+    SilentLink,
 };
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
 pub use switchover::{PeerNames, SwitchoverAnswer, SwitchoverQuery};

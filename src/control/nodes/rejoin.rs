@@ -2,6 +2,9 @@
 
 use std::collections::HashSet;
 
+use vrrpd_proto::health::Failure;
+use vrrpd_proto::vrrp::State;
+
 use super::forecast::Forecast;
 use super::obstacle::Obstacle;
 use super::purpose::Purpose;
@@ -31,10 +34,32 @@ impl<'a> Rejoin<'a> {
         second_master.or_else(|| self.refuse_preemption()).unwrap_or(Forecast::Unknown)
     }
 
-    /// Refuses to end a maintenance after which this node would be MASTER beside another.
+    /// Describes why this node would be of no use as a standby, if a health check is the reason.
+    pub(super) fn ill_health(&self) -> Option<String> {
+        // A node that is merely degraded must be able to end an outage at once.
+        let has_master = self.unit.instances_on(self.local).any(|own| !own.report.no_master);
+        let is_check = |failure: &&Failure| matches!(failure, Failure::Check(_) | Failure::TrackedProcess(_));
+
+        for Member { report, .. } in self.unit.instances_on(self.local) {
+            let failing_checks: Vec<_> = report.unexpected_failures().filter(is_check).collect();
+            let obstacle = if report.is(State::Init) {
+                Obstacle::Starting
+            } else if report.is(State::Fault) && !report.fails_only_role_checks() {
+                Obstacle::Fault(report)
+            } else if has_master && !failing_checks.is_empty() {
+                Obstacle::Failing(failing_checks)
+            } else {
+                continue;
+            };
+            return Some(obstacle.describe("this node"));
+        }
+        None
+    }
+
+    /// Refuses to end a maintenance or an automatic hold after which this node would be MASTER beside another.
     fn refuse_second_master(&self, router: &'a VirtualRouter<'a>) -> Option<Forecast> {
         let own = router.member(self.local)?;
-        if own.is_master() || !own.report.maintenance {
+        if own.is_master() || !(own.report.maintenance || own.report.awaits_adverts) {
             return None;
         }
         if let Some(master) = self.find_master(router, own) {

@@ -58,9 +58,13 @@ pub struct InstanceReport {
     pub holds_vip: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
-    /// Whether the instance stays out of the election because a service has failed or is unmanaged.
+    /// Whether the instance stays out of the election because a service has failed or is unmanaged, or because of
+    /// `awaits_adverts`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub abstains: bool,
+    /// Whether only polls show the master to which the instance has switched over by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_adverts: bool,
     /// Whether adverts for the instance reach the interface but are dropped by the host.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adverts_blocked: bool,
@@ -101,12 +105,27 @@ pub struct InstanceReport {
     /// The result of the instance's `client_probe` against `master`. Omitted while the probe is paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_probe: Option<ClientProbeReport>,
+    /// Set instead of `client_probe` while the probe is paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_probe: Option<PausedProbe>,
     /// The last outage that the instance's `client_probe` has seen, once it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe_outage: Option<OutageReport>,
     /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub acts_on_master: bool,
+    /// Whether notify scripts of the instance or its sync group are queued or running. Set only with `acts_on_master`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notifies: bool,
+    /// When those scripts had all ended, by the reporting node's clock. Set only with `acts_on_master`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notified_at: Option<Timestamp>,
+    /// Whether the node is verifying a move of the instance, which it may undo.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub verifies_move: bool,
+    /// Whether the node's last automatic switchover has not helped, and the probe has not passed for a minute since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failover_suspended: bool,
     /// Whether the instance keeps becoming MASTER, and this node knows that no command or restart is the cause.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub flapping: bool,
@@ -144,6 +163,16 @@ impl ClientProbeReport {
     pub(super) fn time_to_fail(&self) -> Duration {
         Duration::from_millis(self.fails_after_ms.unwrap_or_default().into())
     }
+}
+
+/// Why a `client_probe` does not run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PausedProbe {
+    /// The reason, as `vrrpd status` shows it.
+    pub reason: String,
+    /// Whether the probe begins as soon as the node receives the adverts of another master.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_master: bool,
 }
 
 /// A time in which a `client_probe` was failing.
@@ -316,6 +345,15 @@ impl InstanceReport {
         self.is(State::Backup) && self.master.is_none() && !self.no_master
     }
 
+    pub(super) fn has_client_probe(&self) -> bool {
+        self.client_probe.is_some() || self.paused_probe.is_some()
+    }
+
+    /// Whether a failed or unmanaged service keeps the instance out of the election.
+    pub(super) fn lacks_services(&self) -> bool {
+        self.abstains && !self.awaits_adverts
+    }
+
     /// Whether the instance would take part in an election.
     pub(super) fn is_electable(&self) -> bool {
         self.is(State::Backup) && !self.maintenance && !self.abstains
@@ -331,6 +369,7 @@ impl InstanceReport {
             .chain(self.failing.iter_mut().chain(&mut self.role_checks).filter_map(Failure::text_mut))
             .chain(&mut self.waits_for)
             .chain(&mut self.second_holder)
+            .chain(self.paused_probe.as_mut().map(|pause| &mut pause.reason))
             .chain(self.client_probe.as_mut().and_then(|probe| probe.state.text_mut()))
             .chain(self.silent_link.as_mut().and_then(|link| link.interface.as_mut()))
             .chain(services)

@@ -96,6 +96,17 @@ impl<'a> Succession<'a> {
         Purpose::Switchover.blocker(&winner.obstacles).is_none().then_some(winner.label)
     }
 
+    /// Returns why no handover should begin without an operator. Unlike a command, that needs a known successor.
+    pub(super) fn refusal(&self) -> Option<String> {
+        match self.forecast(None) {
+            Forecast::Refused { reason, .. } => Some(reason),
+            _ if self.winners().is_empty() => {
+                Some("no other node is known to be able to take over".to_owned())
+            }
+            Forecast::Standby | Forecast::Unknown => None,
+        }
+    }
+
     /// Describes why two electable backups would not accept each other's adverts.
     fn difference_between_backups(&self) -> Option<&str> {
         for first in self.electable() {

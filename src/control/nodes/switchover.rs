@@ -48,6 +48,8 @@ pub enum SwitchoverQuery {
     Rejoin {
         /// The instances and sync groups. An empty list means all.
         names: Vec<String>,
+        /// Whether this node's health checks must pass.
+        needs_health: bool,
     },
 }
 
@@ -56,6 +58,8 @@ pub enum SwitchoverQuery {
 pub enum SwitchoverAnswer {
     /// The command must not run. The text is the message for the operator.
     Refused(String),
+    /// The command must not run unless this node's health checks recover. The text is the message for the operator.
+    Unhealthy(String),
     /// `--to` matches no node, or several. The text is the message for the operator.
     UnknownNode(String),
     /// Every node has answered, and those that will win the elections are standbys.
@@ -104,7 +108,7 @@ impl SwitchoverQuery {
                 peers: name_peers(&cluster, peers),
                 without_drain: review.vips_without_drain(moved),
             },
-            Self::Rejoin { names } => review.rejoin(names),
+            Self::Rejoin { names, needs_health } => review.rejoin(names, *needs_health),
         }
     }
 }
@@ -134,10 +138,31 @@ impl SwitchoverReview<'_> {
         })
     }
 
-    fn rejoin(&self, names: &[String]) -> SwitchoverAnswer {
-        conclude(&select(&self.units, names), false, |unit| {
-            Rejoin::new(self.topology, unit, self.local).forecast()
-        })
+    fn rejoin(&self, names: &[String], needs_health: bool) -> SwitchoverAnswer {
+        let units = select(&self.units, names);
+        if needs_health && let Some(message) = self.ill_health(&units) {
+            return SwitchoverAnswer::Unhealthy(message);
+        }
+        conclude(&units, false, |unit| Rejoin::new(self.topology, unit, self.local).forecast())
+    }
+
+    /// Returns the refusal for the `units` whose checks fail. If any is in maintenance, the others do not matter.
+    fn ill_health(&self, units: &[&Unit<'_>]) -> Option<String> {
+        let is_in_maintenance =
+            |unit: &Unit<'_>| unit.instances_on(self.local).any(|own| own.report.maintenance);
+        let ends_maintenance = units.iter().any(|unit| is_in_maintenance(unit));
+
+        let mut lines = Vec::new();
+        for unit in units.iter().filter(|unit| is_in_maintenance(unit) == ends_maintenance) {
+            let reason = Rejoin::new(self.topology, unit, self.local).ill_health();
+            lines.extend(reason.map(|reason| format!("{}: {reason}", unit.name)));
+        }
+        let remedy = if ends_maintenance {
+            "This node stays in maintenance. Repair what `vrrpd status` shows and repeat the command, or add --force"
+        } else {
+            "This node is not in maintenance. Repair what `vrrpd status` shows"
+        };
+        (!lines.is_empty()).then(|| refusal(lines, remedy))
     }
 
     fn after(&self, moved: &[String], to: Option<&str>) -> Vec<Progress> {
@@ -209,13 +234,18 @@ fn conclude(
     let Some(remedy) = first_remedy else {
         return if is_verified { SwitchoverAnswer::Verified } else { SwitchoverAnswer::Unverified };
     };
+    SwitchoverAnswer::Refused(refusal(lines, remedy))
+}
+
+/// Returns the message for a command that is refused for the reasons in `lines`.
+fn refusal(mut lines: Vec<String>, remedy: &str) -> String {
     let omitted = lines.len().saturating_sub(MAX_REFUSALS_SHOWN);
     if omitted > 0 {
         lines.truncate(MAX_REFUSALS_SHOWN);
         lines.push(format!("and {omitted} more"));
     }
     lines.push(format!("Nothing was changed. {remedy}."));
-    SwitchoverAnswer::Refused(lines.join("\n"))
+    lines.join("\n")
 }
 
 fn unknown_node(cluster: &Cluster<'_>, name: &str) -> SwitchoverAnswer {

@@ -52,6 +52,12 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             unresolved: !words.contains(&"+resolved"),
         }),
         acts_on_master: words.contains(&"+acts"),
+        awaits_adverts: false,
+        paused_probe: None,
+        notifies: false,
+        notified_at: None,
+        verifies_move: false,
+        failover_suspended: false,
         flapping: false,
         client_probe: words.iter().find_map(|word| {
             let state = word.strip_prefix("+probe_")?.to_owned().into();
@@ -796,7 +802,10 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
         (cluster("backup maintenance +silence, ?"), "Unverified"),
         (cluster("fault a +silence, master"), "Unverified"),
     ] {
-        let text = format!("{:?}", SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views));
+        let text = format!(
+            "{:?}",
+            SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&views)
+        );
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
@@ -826,7 +835,7 @@ fn a_sync_group_does_not_move_to_a_node_that_lacks_a_member() {
     };
     for (other, is_lost) in [(block(WEB, ""), true), (grouped(), false), (merged, false)] {
         let after = SwitchoverQuery::After { moved: vec!["both".to_owned()], to: None, peers: Vec::new() };
-        let rejoin = SwitchoverQuery::Rejoin { names: Vec::new() };
+        let rejoin = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false };
         for text in [
             before(&pair([(&group, "master"), (&other, "backup +from1")]), &[], None, false),
             format!("{:?}", after.answer(&pair([(&group, "backup"), (&other, "master")]))),
@@ -916,7 +925,8 @@ fn a_node_does_not_return_to_preempt_while_only_its_virtual_server_fails() {
         master.instances[0].failing.extend(masters.then(|| failure.clone()));
         own.instances[0].failing.push(failure);
         own.instances[0].priority = priority;
-        let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views([Some(own), Some(master)]));
+        let answer = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }
+            .answer(&views([Some(own), Some(master)]));
         assert_eq!(format!("{answer:?}").contains("80/tcp is failing on lb1"), is_refused, "{answer:?}");
     }
 }
@@ -947,7 +957,7 @@ fn leaving_maintenance_is_refused_beside_a_node_that_holds_a_separate_election()
     ] {
         let own = report(1, &block(("web", vrid, WEB.2), lines), "backup maintenance");
         let views = views([Some(own), Some(report(2, &block(WEB, ""), peer))]);
-        let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+        let answer = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&views);
         assert_eq!(matches!(answer, SwitchoverAnswer::Refused(_)), is_refused, "{vrid} {peer}: {answer:?}");
     }
 }
@@ -961,7 +971,8 @@ fn each_instance_knows_the_master_that_combines_its_vip_with_others() {
         let views = views(reports.map(Some));
         for vip in &Assessment::of(&views).vips[..2] {
             assert_eq!(vip.holder.as_deref(), Some("lb2"), "{vrid}: {vip:?}");
-            let answer = SwitchoverQuery::Rejoin { names: vec![vip.name.clone()] }.answer(&views);
+            let answer =
+                SwitchoverQuery::Rejoin { names: vec![vip.name.clone()], needs_health: false }.answer(&views);
             assert!(
                 format!("{answer:?}").contains("could become MASTER too"),
                 "{vrid} {}: {answer:?}",
@@ -1003,7 +1014,8 @@ fn a_vrid_difference_concerns_only_the_instance_with_the_vip_whatever_its_name_o
     let views =
         views([report(1, &own, "backup maintenance +from2"), report(2, &swapped, "master")].map(Some));
     for (name, is_refused) in [("web", true), ("db", false)] {
-        let answer = SwitchoverQuery::Rejoin { names: vec![name.to_owned()] }.answer(&views);
+        let answer =
+            SwitchoverQuery::Rejoin { names: vec![name.to_owned()], needs_health: false }.answer(&views);
         assert_eq!(matches!(answer, SwitchoverAnswer::Refused(_)), is_refused, "{name}: {answer:?}");
         assert_eq!(format!("{answer:?}").contains("because web differs"), is_refused, "{name}: {answer:?}");
     }
@@ -1033,7 +1045,7 @@ fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     let views = views(
         nodes.map(|(number, vrid, state)| Some(report(number, &block(("web", vrid, WEB.2), ""), state))),
     );
-    let answer = SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+    let answer = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&views);
     assert!(format!("{answer:?}").contains("lb3 is MASTER, but this node rejects"), "{answer:?}");
 }
 
@@ -1178,7 +1190,7 @@ fn a_failing_role_check_is_no_finding_but_an_obstacle_to_a_switchover() {
 
     let reader_returns = cluster("backup maintenance +from2 write_role, master read_role");
     assert_eq!(
-        SwitchoverQuery::Rejoin { names: Vec::new() }.answer(&reader_returns),
+        SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&reader_returns),
         SwitchoverAnswer::Unverified
     );
 }

@@ -71,9 +71,12 @@ impl OutputPolicy {
     }
 
     fn is_in_cluster(&self, address: IpAddr) -> bool {
+        address.to_canonical().is_loopback() || self.is_node(address)
+    }
+
+    pub(crate) fn is_node(&self, address: IpAddr) -> bool {
         // A listener on `[::]` sees IPv4 clients as IPv4-mapped addresses.
-        let address = address.to_canonical();
-        address.is_loopback() || self.nodes.contains(&address)
+        self.nodes.contains(&address.to_canonical())
     }
 }
 

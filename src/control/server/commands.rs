@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use vrrpd_proto::plan::Plan;
 
 use super::http::{self, MALFORMED, MAX_HEADERS, REQUEST_TIMEOUT, Response, TIMED_OUT};
-use crate::api::{ControlCommand, ErrorBody, ErrorCode, Outcome, RefusalReason, Report, SCHEMA};
+use crate::api::{ControlCommand, ErrorBody, ErrorCode, Outcome, RefusalReason, Report};
 
 /// File name of the command socket, which is in the same directory as the read-only socket.
 pub const COMMAND_SOCKET: &str = "steer.sock";
@@ -92,12 +92,13 @@ struct ReloadReport {
 }
 
 fn response_for(outcome: Outcome) -> Response {
-    let report = |done, message| http::json(200, &Report { schema: SCHEMA, done, message });
+    let report = |done, message| http::json(200, &Report::new(done, message));
     match outcome {
         Outcome::Done(message) => report(true, message),
         Outcome::Failed(message) => report(false, message),
+        Outcome::Moved { state, message } => http::json(200, &Report::of_move(state, message)),
         Outcome::Planned { done, message, plan } => {
-            http::json(200, &ReloadReport { report: Report { schema: SCHEMA, done, message }, plan })
+            http::json(200, &ReloadReport { report: Report::new(done, message), plan })
         }
         Outcome::Refused { why, message, did_you_mean } => {
             let (status, code) = match why {

@@ -7,16 +7,15 @@ use vrrpd_proto::plan::ClusterFacts;
 
 use super::poll::Needs;
 use super::service::ControlService;
-use crate::nodes::{
-    InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation, observe,
-};
-use crate::state::own_instances;
+use crate::nodes::{InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
 pub async fn answer_handover_query(service: &ControlService, query: &SwitchoverQuery) -> SwitchoverAnswer {
     if matches!(query, SwitchoverQuery::After { moved, .. } if moved.is_empty()) {
+        // The poll makes the other nodes fetch the effect of the command.
+        service.poll_nodes_briefly().await;
         return query.answer(&service.cache().node_views());
     }
     if matches!(query, SwitchoverQuery::Rejoin { .. })
@@ -31,7 +30,7 @@ pub async fn answer_handover_query(service: &ControlService, query: &SwitchoverQ
 }
 
 /// Returns an early answer if leaving maintenance is allowed and may end an outage, which a dead node must not prolong.
-/// Otherwise it waits for acceptable adverts.
+/// It also does so while this node's checks fail. Otherwise it waits for acceptable adverts.
 async fn allow_or_await_adverts(
     service: &ControlService,
     query: &SwitchoverQuery,
@@ -39,6 +38,10 @@ async fn allow_or_await_adverts(
     let any_instance =
         |matches: fn(&InstanceReport) -> bool| service.cache().instance_reports().iter().any(matches);
     service.refresh(Needs::Report, Duration::ZERO).await;
+    if let answer @ SwitchoverAnswer::Unhealthy(_) = query.answer(&service.cache().known_nodes()) {
+        return Some(answer);
+    }
+
     let until = Instant::now() + service.cache().description().advert_timeout;
     if any_instance(|one| one.is_listening() || one.no_master) {
         service.poll_nodes_briefly().await;
@@ -55,16 +58,15 @@ async fn allow_or_await_adverts(
     None
 }
 
-/// Observes the instances and sync groups that `names` select. It polls the other nodes only if a probe's result is
-/// missing, and never waits long for a silent node. Returns `None` if the VRRP process does not respond.
+/// Observes the instances and sync groups that `names` select. It polls the other nodes unless this node's own probes
+/// suffice, and never waits long for a silent node. Returns `None` if the VRRP process does not respond.
 pub async fn observe_vips(service: &ControlService, names: &[String]) -> Option<Vec<UnitObservation>> {
     let current = async || {
         let is_fresh = service.refresh(Needs::Report, Duration::ZERO).await;
-        let cache = service.cache();
-        is_fresh.then(|| observe(&cache.known_nodes(), &own_instances(&cache), names))
+        is_fresh.then(|| service.cache().observe_units(names))
     };
     let units = current().await?;
-    if units.iter().all(UnitObservation::is_settled) || !service.cache().nodes.is_enabled() {
+    if !units.iter().any(UnitObservation::needs_reports) || !service.cache().nodes.is_enabled() {
         return Some(units);
     }
     service.poll_nodes_briefly().await;

@@ -153,7 +153,7 @@ async fn serve_local_request(
             metrics_response(service, if is_public { &Client::Anonymous } else { client }, names).await
         }
         Ok(Route::Page) => page_response(service, client).await,
-        Ok(Route::Node) => report_response(service).await,
+        Ok(Route::Node { .. }) => report_response(service).await,
         Ok(Route::Nodes) => {
             service.refresh(Needs::Nodes, Duration::ZERO).await;
             nodes_response(service).await
@@ -178,7 +178,12 @@ async fn serve_remote_request(
     let response = match routes::route(&request) {
         Ok(Route::Metrics { names, .. }) => metrics_response(service, client, names).await,
         Ok(Route::Page) => page_response(service, client).await,
-        Ok(Route::Node) => report_response(service).await,
+        Ok(Route::Node { has_changed }) => {
+            if has_changed && service.cache().description().is_node(client) {
+                service.poll_nodes_briefly().await;
+            }
+            report_response(service).await
+        }
         Ok(Route::Nodes) => nodes_response(service).await,
         Err(response) if response.status != 404 => response,
         _ => http::error_response(

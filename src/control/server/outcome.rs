@@ -13,7 +13,7 @@ use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::{Adverts, State};
 
-use crate::api::{Outcome, RefusalReason, ReportedServiceState, Timestamp};
+use crate::api::{MoveState, Outcome, RefusalReason, ReportedServiceState, Timestamp};
 use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
 
 /// The state of this node after a command that was undone incompletely.
@@ -27,7 +27,7 @@ const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is
 
 /// The VRRP engine's reply to a command, with what the other nodes have reported since.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Conclusion {
+pub(crate) struct Conclusion {
     reply: OperatorReply,
     /// In the order of [`handed_over`].
     progress: Vec<Progress>,
@@ -36,18 +36,18 @@ pub struct Conclusion {
 
 impl Conclusion {
     /// Creates the conclusion of a command for which no other node was polled.
-    pub fn unreported(reply: OperatorReply) -> Self {
+    pub(crate) fn unreported(reply: OperatorReply) -> Self {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
         Self::new(reply, progress, PeerNames::default())
     }
 
     /// `progress` is in the order of [`handed_over`].
-    pub fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
+    pub(crate) fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
         Self { reply, progress, peers }
     }
 
     /// Whether the command has moved VIPs to another node.
-    pub fn has_handed_over(&self) -> bool {
+    pub(crate) fn has_handed_over(&self) -> bool {
         !self.progress.is_empty()
     }
 
@@ -65,8 +65,19 @@ impl Conclusion {
         }
     }
 
-    pub fn outcome(&self) -> Outcome {
+    pub(crate) fn outcome(&self) -> Outcome {
         confirmed_outcome_of(&self.reply, &self.progress, &self.peers)
+    }
+
+    /// Like [`Self::outcome`], but tells what has become of a handover that no client probe is asked about.
+    pub(crate) fn unverified_outcome(&self) -> Outcome {
+        let (state, message) = match self.outcome() {
+            Outcome::Done(message) if self.has_handed_over() => (MoveState::Unverified, message),
+            Outcome::Failed(message) if self.has_handed_over() => (MoveState::Failed, message),
+            Outcome::Failed(message) if has_outcome(&self.reply, is_undone) => (MoveState::Undone, message),
+            outcome => return outcome,
+        };
+        Outcome::Moved { state, message }
     }
 }
 
@@ -117,14 +128,32 @@ fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &Pe
 }
 
 /// Returns the instances and sync groups that a command has moved to another node.
-pub fn handed_over(reply: &OperatorReply) -> Vec<String> {
+pub(crate) fn handed_over(reply: &OperatorReply) -> Vec<String> {
     let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
     let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
     moved.map(|(name, _)| name.to_string()).collect()
 }
 
+/// Whether a command has put an instance into maintenance without a handover.
+pub(crate) fn enters_maintenance(reply: &OperatorReply) -> bool {
+    has_outcome(reply, |outcome| {
+        matches!(outcome, TargetOutcome::InMaintenance(_) | TargetOutcome::ForcedOut(_))
+    })
+}
+
+fn is_undone(outcome: &TargetOutcome) -> bool {
+    matches!(
+        outcome,
+        TargetOutcome::PeerDegraded { .. } | TargetOutcome::RolledBack(..) | TargetOutcome::SplitBrain(_)
+    )
+}
+
+fn has_outcome(reply: &OperatorReply, is_match: fn(&TargetOutcome) -> bool) -> bool {
+    matches!(reply, OperatorReply::Ended(outcomes) if outcomes.iter().any(|(_, outcome)| is_match(outcome)))
+}
+
 /// Returns the addresses of the peers that the message for `reply` names.
-pub fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
+pub(crate) fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
     let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
     let peers: BTreeSet<IpAddr> = outcomes.iter().filter_map(|(_, outcome)| peer_of(outcome)).collect();
     peers.into_iter().collect()
@@ -556,7 +585,7 @@ mod tests {
             let text = match confirmed_outcome_of(&reply, &[progress], &PeerNames::default()) {
                 Outcome::Done(text) => format!("Done: {}", text.lines().last().unwrap()),
                 Outcome::Failed(text) => format!("Failed: {}", text.lines().last().unwrap()),
-                Outcome::Refused { message, .. } | Outcome::Planned { message, .. } => message,
+                other => other.into_message(),
             };
             assert!(text.starts_with(expected), "{text}");
         }

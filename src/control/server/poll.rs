@@ -21,7 +21,8 @@ pub enum Needs<'a> {
     Health(Option<&'a str>),
     /// The status and the health problems, for this node's report to other nodes.
     Report,
-    /// The reports of the other nodes. Not for TCP clients, which must not be able to make this node send requests.
+    /// The reports of the other nodes. Not for TCP clients other than those nodes, because other hosts must not be
+    /// able to make this node send requests.
     Nodes,
 }
 

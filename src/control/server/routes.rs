@@ -20,8 +20,9 @@ pub(crate) enum Route {
     Metrics { names: Option<Vec<MetricNames>>, is_public: bool },
     /// `/`: the HTML status page. Also served over TCP.
     Page,
-    /// `/v1/node`: the report that other nodes poll. Also served over TCP.
-    Node,
+    /// `/v1/node`: the report that other nodes poll. Also served over TCP. With `?changed=1`, a listed node asks to be
+    /// polled first.
+    Node { has_changed: bool },
     /// `/v1/nodes`: the state of all nodes. Also served over TCP, there from the last periodic poll.
     Nodes,
     /// `/v1/events`: the current status, then one line for each state change. With `?health=1`, also one for each
@@ -48,7 +49,7 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
         ["v1", "status", name] => Ok(Route::Status(Some(name.to_owned()))),
         ["v1", "why"] => Ok(Route::Why(None)),
         ["v1", "why", name] => Ok(Route::Why(Some(name.to_owned()))),
-        ["v1", "node"] => Ok(Route::Node),
+        ["v1", "node"] => Ok(Route::Node { has_changed: has_flag("changed") }),
         ["v1", "nodes"] => Ok(Route::Nodes),
         [] => Ok(Route::Page),
         ["metrics"] => Ok(Route::Metrics { names: metrics(request)?, is_public: has_flag("public") }),

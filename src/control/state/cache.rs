@@ -28,6 +28,7 @@ use crate::api::{
     self, BfdProblem, BfdSession, Change, Drain, Hiccup, HistoryState, Instance, InstanceState, Selector,
     Takeover, Timestamp, VipStatus, WallClock,
 };
+use crate::moves::MoveStatus;
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
 
@@ -57,6 +58,8 @@ pub struct StateCache {
     pub nodes: PolledNodes,
     pub(super) overview: OverviewCache,
     pub node_alerts: RaisedAlerts,
+    /// The supervisor's verifications, by the names of their instances.
+    moves: FxHashMap<String, Arc<MoveStatus>>,
     verdict_problems: VerdictProblems,
     pub(super) resolved_outages: ResolvedOutages,
     bfd_sessions: Vec<SessionStatus>,
@@ -204,6 +207,17 @@ impl StateCache {
         self.problems = problems;
     }
 
+    pub fn set_moves(&mut self, moves: Vec<MoveStatus>) {
+        self.moves.clear();
+        for status in moves.into_iter().map(Arc::new) {
+            self.moves.extend(status.instances.iter().map(|name| (name.clone(), status.clone())));
+        }
+    }
+
+    pub(super) fn moves_of(&self, instance: &str) -> Option<&MoveStatus> {
+        self.moves.get(instance).map(Arc::as_ref)
+    }
+
     pub fn set_daemon_status(&mut self, daemon: DaemonStatus) {
         self.daemon = daemon;
     }
@@ -313,6 +327,7 @@ impl StateCache {
             weights: contributions.iter().map(weight).collect(),
             hold: view.admin_status(AdminState::Hold),
             maintenance: view.admin_status(AdminState::Maintenance),
+            last_move: self.moves_of(&described.name).and_then(|moves| moves.last_move.clone()),
             conflicts,
             waits_for: view.pending_service(),
             waits_for_master: status.awaited_master,

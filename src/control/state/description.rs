@@ -17,7 +17,7 @@ use super::identity::Identity;
 use crate::api::Selector;
 use crate::dbus;
 use crate::nodes::SwitchoverQuery;
-use crate::privacy::OutputPolicy;
+use crate::privacy::{Client, OutputPolicy};
 use crate::snmp::{self, Objects};
 
 /// The configuration as the unprivileged control process receives it.
@@ -101,7 +101,11 @@ pub(crate) struct InstanceDescription {
     pub(crate) preempts_at_once: bool,
     /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
     pub(crate) acts_on_master: bool,
+    /// Whether a notify script of the instance or its sync group is among them.
+    pub(crate) has_master_scripts: bool,
     pub(crate) client_probe: Option<ClientProbeTiming>,
+    /// Whether the client probe has `failover`.
+    pub(crate) has_failover: bool,
     pub(crate) initial_state: InitialState,
     /// `notify_deleted`: removal by a reload is reported as DELETED instead of FAULT.
     pub(crate) reports_deleted: bool,
@@ -140,23 +144,33 @@ impl Description {
         self
     }
 
+    /// Whether `client` connects from an address in the `nodes` line.
+    pub(crate) fn is_node(&self, client: &Client) -> bool {
+        matches!(client, Client::Host(address) if self.output_policy.is_node(*address))
+    }
+
     /// Extracts the non-secret settings from the configuration `model`. `node` is the host name.
     pub fn of(model: &Model, node: &str) -> Self {
         let mut groups = HashMap::new();
         for group in &model.sync_groups {
             for name in &group.members {
-                groups.entry(name.as_str()).or_insert(&group.name);
+                groups.entry(name.as_str()).or_insert(group);
             }
         }
         let acting = model.instances_that_act_on_master();
-        let timings: HashMap<_, _> =
-            model.client_probes.iter().map(|one| (&one.instance, one.timing)).collect();
+        let probes: HashMap<_, _> = model.client_probes.iter().map(|one| (&one.instance, one)).collect();
         let identified = model.instances.iter().zip(Identity::of_all(&model.instances));
-        let instances = identified.map(|(instance, identity)| InstanceDescription {
-            group: groups.get(instance.name.as_str()).map(|name| (*name).clone()),
-            acts_on_master: acting.contains(&instance.name),
-            client_probe: timings.get(&instance.name).copied(),
-            ..InstanceDescription::of(instance, identity)
+        let instances = identified.map(|(instance, identity)| {
+            let (group, probe) = (groups.get(instance.name.as_str()), probes.get(&instance.name));
+            InstanceDescription {
+                group: group.map(|group| group.name.clone()),
+                acts_on_master: acting.contains(&instance.name),
+                has_master_scripts: instance.notify.runs_on_master()
+                    || group.is_some_and(|group| group.notify.runs_on_master()),
+                client_probe: probe.map(|probe| probe.timing),
+                has_failover: probe.is_some_and(|probe| probe.failover),
+                ..InstanceDescription::of(instance, identity)
+            }
         });
         let node = model.global.router_id.as_deref().unwrap_or(node);
         let bus = &model.global.message_bus;
@@ -208,7 +222,9 @@ impl InstanceDescription {
             preempt: instance.preemption != Preemption::Never,
             preempts_at_once: instance.preemption == Preemption::Immediate,
             acts_on_master: false,
+            has_master_scripts: false,
             client_probe: None,
+            has_failover: false,
             initial_state: instance.initial_state,
             reports_deleted: instance.notify.reports_deleted,
             down_timer_adverts: instance.down_timer_adverts,

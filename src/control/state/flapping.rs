@@ -140,6 +140,8 @@ impl<'a> Move<'a> {
     fn unless_planned(entry: &'a Change, departure: Option<&'a Change>) -> Option<Self> {
         let left_for = departure.and_then(|change| change.election);
         let is_certain = match (left_for, entry.election?) {
+            // Automatic switchovers have a limit and a warning of their own.
+            (Some(Reason::ClientProbe(_)), _) => return None,
             (Some(Reason::Switchover(_) | Reason::Maintenance | Reason::MaintenanceHandover(..)), _) => {
                 return None;
             }

@@ -30,7 +30,6 @@ pub(crate) use description::{BusSettings, InstanceDescription, as_json};
 pub use history::History;
 pub use identity::Identity;
 pub use node_alerts::{NodeCondition, PollRound, RaisedAlert};
-pub(crate) use own_instances::own_instances;
 pub(crate) use poll_round::poll_round;
 pub use server_history::{ServerHistory, ServerRecord};
 pub(crate) use servers::{ServerCache, server_change};

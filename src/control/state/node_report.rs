@@ -20,8 +20,10 @@ use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
 use crate::api::{SCHEMA, Timestamp};
+use crate::moves::MoveStatus;
 use crate::nodes::{
-    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, ServiceReport, SilentLink,
+    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, PausedProbe, ServiceReport,
+    SilentLink,
 };
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
@@ -136,6 +138,7 @@ pub(crate) fn node_report<'a>(
         failing.extend_from_slice(&role_checks);
 
         let services: Vec<_> = services(status).collect();
+        let moves = cache.moves_of(name);
         reports.push(InstanceReport {
             name: name.to_owned(),
             state: status.state.into(),
@@ -143,7 +146,8 @@ pub(crate) fn node_report<'a>(
             priority: status.priority.get(),
             holds_vip: is_master && !status.lacks_vip && !failures.lacks_vips.contains(name),
             maintenance: is_in_maintenance(status),
-            abstains: status.takeover.as_ref().is_some_and(|takeover| takeover.abstains),
+            abstains: status.abstains(),
+            awaits_adverts: status.reported_master.is_some(),
             adverts_blocked: status
                 .conflicts
                 .iter()
@@ -162,7 +166,15 @@ pub(crate) fn node_report<'a>(
             services,
             client_probe: client_probe(cache, described, status),
             probe_outage: probe_outage(cache, described, status),
+            paused_probe: paused_probe(status),
             acts_on_master: described.acts_on_master,
+            notifies: described.acts_on_master && status.notified_at.is_none(),
+            notified_at: status
+                .notified_at
+                .filter(|_| described.acts_on_master)
+                .map(|at| cache.clock().at(at)),
+            verifies_move: moves.is_some_and(MoveStatus::is_verifying),
+            failover_suspended: moves.is_some_and(|moves| moves.is_suspended),
             flapping: flapping.contains(name),
             silent_link: silent_link(described, status),
         });
@@ -212,6 +224,11 @@ fn client_probe(
         inherited: matches!(state, ClientProbeState::Inherited(_)),
         follows_move: probe.follows_move,
     })
+}
+
+fn paused_probe(status: &InstanceStatus) -> Option<PausedProbe> {
+    let ClientProbeState::Paused(reason) = &status.client_probe.as_ref()?.state else { return None };
+    Some(PausedProbe { reason: reason.to_string(), awaits_master: reason.awaits_master() })
 }
 
 fn probe_outage(

@@ -29,6 +29,8 @@ struct Entry {
     view: NodeView,
     /// Whether the address belongs to this daemon, and is therefore not polled.
     is_own: bool,
+    /// Whether a command has changed this node since the address was last polled.
+    is_uninformed: bool,
     /// The last report, and when it first arrived.
     last: Option<(Arc<NodeReport>, Timestamp)>,
 }
@@ -85,6 +87,19 @@ impl PolledNodes {
         self.entries.iter().filter(|entry| !entry.is_own).map(|entry| entry.view.address).collect()
     }
 
+    /// Records that a command has changed this node, which the next poll of each other node must announce.
+    pub fn record_command(&mut self) {
+        for entry in &mut self.entries {
+            entry.is_uninformed = true;
+        }
+    }
+
+    /// Returns whether this poll of `address` must announce a command.
+    pub fn take_announcement(&mut self, address: SocketAddr) -> bool {
+        let entry = self.entries.iter_mut().find(|entry| entry.view.address == address);
+        entry.is_some_and(|entry| std::mem::take(&mut entry.is_uninformed))
+    }
+
     /// Records a node's report, or why there is none. The reason must be bounded and escaped.
     pub fn record(&mut self, address: SocketAddr, result: Result<NodeReport, String>) {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.view.address == address) {
@@ -129,7 +144,7 @@ impl Entry {
     fn new(address: SocketAddr) -> Self {
         let (reason, since) = ("not polled yet".to_owned(), Timestamp(Utc::now()));
         let contact = Contact::Unknown { reason, since, last_seen: None, name: None, in_maintenance: false };
-        Self { view: NodeView { address, contact }, is_own: false, last: None }
+        Self { view: NodeView { address, contact }, is_own: false, is_uninformed: false, last: None }
     }
 
     fn record(&mut self, result: Result<NodeReport, String>, now: Timestamp) {

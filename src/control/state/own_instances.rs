@@ -3,27 +3,32 @@
 use std::collections::HashMap;
 
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::track::{ClientProbeState, PauseReason};
+use vrrpd_proto::track::ClientProbeState;
 use vrrpd_proto::vrrp::Adverts;
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
+use crate::api::{Drain, DrainRole};
 use crate::nodes::{OwnInstance, OwnProbe, escape};
 
 /// Returns the instances by the names in this node's report.
-pub(crate) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> {
+pub(super) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> {
     let mut instances = HashMap::new();
     for (described, status) in cache.instances() {
         let outranks_master = match status.adverts {
             Adverts::From(_, priority) => Some(status.priority > priority),
             Adverts::Absent | Adverts::Unknown => None,
         };
+        let drain = status.drain.as_ref().map(|drain| Drain::of(**drain, cache.clock()));
         let instance = OwnInstance {
             admin: status.admin_override.as_ref().map(|admin| admin.state).unwrap_or_default(),
             outranks_master,
-            preempts: described.preempt,
             preempts_at_once: described.preempts_at_once,
+            has_master_scripts: described.has_master_scripts,
+            is_draining: drain.is_some_and(|drain| drain.role == DrainRole::Draining),
             probe: own_probe(described, status),
+            has_failover: described.has_failover,
+            is_master_unheard: status.is_master_unheard && outranks_master.is_none(),
         };
         instances.insert(escape(&described.name), instance);
     }
@@ -33,10 +38,9 @@ pub(crate) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> 
 fn own_probe(described: &InstanceDescription, status: &InstanceStatus) -> OwnProbe {
     let Some(timing) = described.client_probe else { return OwnProbe::None };
     match status.client_probe.as_ref().map(|probe| &probe.state) {
-        Some(ClientProbeState::Paused(PauseReason::HoldsVip | PauseReason::NoAdverts)) => {
-            OwnProbe::Usable(timing)
+        Some(ClientProbeState::Paused(reason)) if !reason.awaits_master() => {
+            OwnProbe::Paused(reason.to_string())
         }
-        Some(ClientProbeState::Paused(reason)) => OwnProbe::Paused(reason.to_string()),
         _ => OwnProbe::Usable(timing),
     }
 }

@@ -17,6 +17,7 @@ use super::flapping::Flapping;
 use super::history::MAX_CHANGES;
 use super::monitors;
 use super::node_report::node_report;
+use super::own_instances::own_instances;
 use super::role_failures::RoleFailures;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
@@ -24,7 +25,7 @@ use crate::api::{
     NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, Verification,
     VipStatus, VirtualServer,
 };
-use crate::nodes::{InstanceReport, NodeReport, NodeView, escape, local_verdicts};
+use crate::nodes::{InstanceReport, NodeReport, NodeView, UnitObservation, escape, local_verdicts, observe};
 use crate::privacy::{Audience, Client};
 
 impl StateCache {
@@ -153,6 +154,11 @@ impl StateCache {
         } else {
             vec![self.nodes.own_view(self.node_report())]
         }
+    }
+
+    /// Observes the sync groups and instances that `names` select, or all if there is no name.
+    pub fn observe_units(&self, names: &[String]) -> Vec<UnitObservation> {
+        observe(&self.known_nodes(), &own_instances(self), names)
     }
 
     /// Returns the reply of `/v1/nodes`, or `None` without `nodes`.

@@ -48,8 +48,7 @@ impl<'a> StatusView<'a> {
     pub(super) fn takes_over_after(&self) -> Option<f64> {
         let status = self.status;
         let is_in_maintenance = self.admin_status(AdminState::Maintenance).is_some();
-        let abstains = status.takeover.as_ref().is_some_and(|takeover| takeover.abstains);
-        if status.state != State::Backup || is_in_maintenance || abstains || status.needs_lease {
+        if status.state != State::Backup || is_in_maintenance || status.abstains() || status.needs_lease {
             return None;
         }
 

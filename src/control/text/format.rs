@@ -16,7 +16,8 @@ pub(crate) fn cause(change: &Change) -> String {
 /// Describes the immediate reason for a state change, from its reason code and its detail.
 pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
     // For these reasons, the detail only identifies the new master.
-    let needs_summary = detail.is_empty() || matches!(reason, "better_master" | "switchover" | "maintenance");
+    let needs_summary = detail.is_empty()
+        || matches!(reason, "better_master" | "switchover" | "maintenance" | "client_probe");
     let summary = match reason {
         _ if !needs_summary => return detail.to_owned(),
         "start" => "the instance started",
@@ -32,6 +33,7 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         "stalled" => "vrrpd was paused for longer than the master down interval",
         "switchover" => "an operator ran `vrrpd switchover`",
         "maintenance" => "an operator ran `vrrpd maintenance on`",
+        "client_probe" => "this node switched over by itself, because it did not answer the client probe",
         "services" => {
             "a required service is stopping or not running, as for a shutdown, a preemption or a recovery"
         }

@@ -16,7 +16,7 @@ use super::style::Style;
 use super::{admin, changes, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
     BfdProblem, Change, EndedOutage, Explanation, Health, Hiccup, Instance, InstanceExplanation,
-    InstanceState, NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
+    InstanceState, MoveState, NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
 };
 use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
@@ -44,6 +44,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
         lines.push(format!("{} cannot become MASTER: {}", instance.name, instance.faults.join(", ")));
     }
     lines.extend(instance_details(instance));
+    lines.extend(last_move(instance));
     lines.extend(hiccups(instance));
     lines.extend(why.vips.iter().filter_map(ended_outage));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
@@ -88,6 +89,19 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
     lines.extend(node.instances.iter().flat_map(hiccups).take(MAX_EXPLAINED));
     lines.extend(node.vips.iter().filter_map(ended_outage).take(MAX_EXPLAINED));
     paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
+}
+
+/// Describes a move that is being verified or has failed, for an operator whose command was interrupted.
+fn last_move(instance: &Instance) -> Vec<String> {
+    let (name, Some(last)) = (&instance.name, &instance.last_move) else { return Vec::new() };
+    if last.verification == MoveState::Verifying {
+        return vec![format!("vrrpd is verifying a move of {name}")];
+    }
+    let Some(at) = last.at.filter(|_| last.verification.is_failure()) else { return Vec::new() };
+
+    let mut lines = vec![format!("The last move of {name} failed at {}", time(at))];
+    lines.extend(last.message.lines().map(|line| line.trim_end_matches('.').to_owned()));
+    lines
 }
 
 /// Describes the hiccups of an instance, the latest first. A pause can be too long for that term.

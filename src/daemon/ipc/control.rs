@@ -3,6 +3,7 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_control::moves::MoveStatus;
 use vrrpd_control::nodes::{ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
@@ -91,6 +92,8 @@ pub(crate) enum ToControl {
     /// Asks where these instances and sync groups are, and what their client probes show. The number identifies the
     /// response.
     ObserveVips(u32, Vec<String>),
+    /// The moves that the supervisor is verifying or has verified.
+    Moves(Vec<MoveStatus>),
     /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.

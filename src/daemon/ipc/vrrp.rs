@@ -353,6 +353,10 @@ pub(crate) enum ToVrrp {
     AbortDrains,
     /// The node that has taken over these VIPs reports that it lacks `drain_connections`.
     SuccessorLacksDrain(Vec<IpAddr>),
+    /// A poll shows the node with this source address as MASTER of the named instance, whose adverts do not arrive.
+    ReportedMaster(String, IpAddr),
+    /// Requests a run of the client probes of the named instances at once, because a move waits for it.
+    RunClientProbes(Vec<String>),
 }
 
 /// A message from the VRRP process to the supervisor.

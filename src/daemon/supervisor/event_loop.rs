@@ -152,8 +152,9 @@ impl<'a> Supervisor<'a> {
             history,
         );
         control.configure(&config, &options.config.config_id);
+        let records = handover.map(|handover| handover.moves.clone()).unwrap_or_default();
         let mut commands =
-            Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
+            Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket), records);
         commands.configure(model);
         commands.admin_state().identify(handover.map(|handover| &handover.model), model);
 
@@ -284,19 +285,25 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::VrrpHung => {}
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
-            ChildrenEvent::ControlNeeded => {
-                self.children.control_mut().start(&self.config.unpack(), &self.options.config.config_id);
-                os::trim_heap();
-            }
+            ChildrenEvent::ControlNeeded => self.start_control(),
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
             ChildrenEvent::SwitchoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
-            ChildrenEvent::VipsObserved(number, units) => self.commands.vips_observed(number, units),
+            ChildrenEvent::VipsObserved(number, units) => {
+                self.commands.vips_observed(number, units.as_deref())
+            }
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mails(alerts) => alerts.iter().for_each(|alert| self.mailer.alert(alert)),
         }
         Ok(())
+    }
+
+    fn start_control(&mut self) {
+        let control = self.children.control_mut();
+        control.start(&self.config.unpack(), &self.options.config.config_id);
+        control.set_moves(self.commands.moves().published().to_vec());
+        os::trim_heap();
     }
 
     fn handle_vrrp_message(&mut self, message: FromVrrp) {
@@ -359,6 +366,10 @@ impl<'a> Supervisor<'a> {
                 }
             }
             Request::Peers(id, query) => {
+                // Without `nodes`, the process may have exited, but `maintenance off` needs it for the health checks.
+                if self.children.control().is_idle() {
+                    self.start_control();
+                }
                 if !self.children.control_mut().query_handover(id, query) {
                     self.commands.peers_answered(id, SwitchoverAnswer::Unverified);
                 }
@@ -368,6 +379,13 @@ impl<'a> Supervisor<'a> {
                     self.commands.vips_observed(number, None);
                 }
             }
+            Request::ReportMaster(instance, master) => {
+                self.children.vrrp_mut().send(&ToVrrp::ReportedMaster(instance, master))
+            }
+            Request::RunProbes(instances) => {
+                self.children.vrrp_mut().send(&ToVrrp::RunClientProbes(instances))
+            }
+            Request::Publish(moves) => self.children.control_mut().set_moves(moves),
             Request::Server { id, by, command } => {
                 if let Some(outcome) = self.children.override_server(id, &command, by.to_string()) {
                     self.commands.reply(id, outcome);
@@ -449,13 +467,9 @@ impl<'a> Supervisor<'a> {
 
     /// Advances the collection of health problems, and delivers each complete one.
     fn report_health(&mut self) {
-        while let Some((readers, problems)) = self.health.advance(
-            &mut self.children,
-            &self.config,
-            &self.reload,
-            self.commands.admin_state(),
-            &self.mailer,
-        ) {
+        while let Some((readers, problems)) =
+            self.health.advance(&mut self.children, &self.config, &self.reload, &self.commands, &self.mailer)
+        {
             if readers.systemd {
                 self.service.show(&self.recovery.summary(), &problems);
             }
@@ -767,6 +781,7 @@ impl<'a> Supervisor<'a> {
         handover.default_file = self.options.default_file;
         handover.config_id = Some(self.options.config.config_id.clone());
         handover.error_baseline = Some(self.config.errors.baseline());
+        handover.moves = self.commands.moves().records().clone();
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);
         self.children.save(&mut handover);

@@ -130,6 +130,7 @@ pub(super) fn assess(
         faults: assessment.faults,
         defers_fault: false,
         abstains: false,
+        reported_master: None,
         has_services: false,
         awaited_master: None,
         waiting: assessment.waiting,

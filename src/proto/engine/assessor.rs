@@ -68,6 +68,12 @@ impl<'a> Assessor<'a> {
             if conditions.admin_state == AdminState::Yielding {
                 conditions.priority = Priority::clamped(1);
             }
+            let id = self.instances.id(slot);
+            conditions.abstains = self.admin.unheard().abstains(id);
+            conditions.reported_master = self.admin.unheard().reported_master(id);
+        }
+        if self.instances[slot].election().switchover_role().overrules() {
+            conditions.priority = Priority::OWNER;
         }
         self.takeovers.restrict(slot, &self.instances[slot], &mut conditions);
         conditions
@@ -116,7 +122,10 @@ impl<'a> Assessor<'a> {
         let instance = &self.instances[slot];
         let command_of = |slot| self.admin.get(self.instances.id(slot)).map(|admin| &*admin.info);
         let command = match instance.election().reason() {
-            Reason::Maintenance | Reason::MaintenanceHandover(..) | Reason::Switchover(_) => {
+            Reason::Maintenance
+            | Reason::MaintenanceHandover(..)
+            | Reason::Switchover(_)
+            | Reason::ClientProbe(_) => {
                 command_of(slot).or_else(|| self.groups.siblings(slot).into_iter().find_map(command_of))
             }
             _ => None,

@@ -110,6 +110,9 @@ impl Causes {
                 let service_failure = || of.takeover.and_then(describe_service_failure);
                 of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
             }
+            Reason::ClientProbe(_) => {
+                of.command.map(|command| command.reason.clone().into()).unwrap_or_default()
+            }
             Reason::Services if of.instance.election().reported_state() == State::Master => {
                 "the services are running again".into()
             }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use super::assess;
 use super::assessor::Assessor;
 use super::causes::Causes;
 use super::claims;
-use super::commands::CommandEffect;
+use super::commands::{CommandEffect, Holds};
 use super::drain_transitions::{self, DrainTransition, UnitHealth, drain_settings};
 use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
@@ -38,8 +39,8 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Hiccup, Instance,
-    InstanceConditions, InstanceId, InterfaceAddress, NoticeKind, Peer, Reason, ResumeState, Slot, State,
-    StepDown, SwitchoverRole, fast_handover, parting_advert,
+    InstanceConditions, InstanceId, InterfaceAddress, NoticeKind, Reason, ResumeState, Slot, State, StepDown,
+    fast_handover, parting_advert,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -137,7 +138,7 @@ impl Elections {
             self.instances.record_transition(slot, cx.now);
             self.attach_cause(slot, cx);
             if after.0 == State::Master {
-                cx.operator.admin_mut().end_hold(id);
+                cx.operator.admin_mut().record_takeover(cx.now, id);
             }
             if after.0 != State::Master {
                 self.leftover_search.end(id);
@@ -745,24 +746,24 @@ impl Elections {
         self.impairments.record(cx.now, self.instances.id(slot), &own.faults, penalties, is_initial);
     }
 
-    /// Ends the hold of an instance and its sync group if the master's priority has fallen since the switchover.
     fn review_hold(&mut self, slot: Slot, cx: &mut Environment<'_>) {
-        let (id, election) = (self.instances.id(slot), self.instances[slot].election());
-        // A switchover in progress judges the peer itself.
-        if cx.operator.admin().is_empty() || election.switchover_role() != SwitchoverRole::Idle {
+        if !cx.operator.admin().follows_adverts() {
             return;
         }
-        let Some(Peer { address: master, priority }) = election.master() else { return };
-        let Some(before) = cx.operator.admin_mut().record_master(id, election.settings(), priority) else {
-            return;
-        };
-        let name = &election.settings().name;
-        info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
-        for member in self.groups.unit(slot) {
-            cx.operator.admin_mut().end_hold(self.instances.id(member));
+        let members = self.groups.unit(slot);
+        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).review(slot) {
+            self.is_timer_only = false;
+            self.apply_admin_states(&[slot], cx);
         }
-        self.is_timer_only = false;
-        self.apply_admin_states(&[slot], cx);
+    }
+
+    /// Handles a poll which shows that another node is MASTER for the instance.
+    pub(super) fn record_reported_master(&mut self, slot: Slot, master: IpAddr, cx: &mut Environment<'_>) {
+        let members = self.groups.unit(slot);
+        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).record_report(master) {
+            self.apply_admin_states(&[slot], cx);
+            cx.out.extend(members.iter().map(|member| Action::MasterChanged(self.instances.id(*member))));
+        }
     }
 
     /// Applies changed administrative states (maintenance or switchover) to the given instances and their
@@ -799,10 +800,20 @@ impl Elections {
                 }
             }
             CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
+                let overruled = self.instances[slot].election().switchover_role().overrules();
                 self.instances[slot].set_switchover_role(switchover_role);
+                if overruled != switchover_role.overrules() {
+                    self.reassess_without_group(slot, cx);
+                }
                 self.review_hold(slot, cx);
             }
             CommandEffect::Reclaim(slots) => self.run_together(&slots, cx, Election::reclaim),
+            CommandEffect::AwaitReportedMaster(slots) => {
+                for slot in &slots {
+                    cx.operator.admin_mut().unheard_mut().await_report(cx.now, self.instances.id(*slot));
+                }
+                self.apply_admin_states(&slots, cx);
+            }
             CommandEffect::Announce(slot) => {
                 self.run_instance(slot, cx, |instance, out| instance.vips().announce_again(out));
             }

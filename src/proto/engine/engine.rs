@@ -333,6 +333,7 @@ impl Engine {
             Event::Drain(event) => self.with_elections(now, out, |all, cx| all.handle_drain_event(event, cx)),
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, command, out),
+            Event::ReportedMaster { instance, master } => self.on_reported_master(now, instance, master, out),
             Event::ClearCounters => {
                 self.elections.instances_mut().iter_mut().for_each(Instance::clear_counters)
             }
@@ -486,6 +487,7 @@ impl Engine {
             is_stopping,
         } = resume;
         self.restore_admin_states(admin_states);
+        self.operator.admin_mut().await_masters(now);
         self.operator.services_mut().restore(unmanaged.clone());
         self.tracking.resume_checks(checks);
         self.elections.groups_mut().resume(groups);
@@ -1003,6 +1005,12 @@ impl Engine {
             }
         }
         has_changed || out.len() > first
+    }
+
+    fn on_reported_master(&mut self, now: Instant, name: &str, master: IpAddr, out: &mut Vec<Action>) {
+        if let Some(index) = self.model.instances.iter().position(|instance| instance.name == name) {
+            self.with_elections(now, out, |all, cx| all.record_reported_master(Slot::new(index), master, cx));
+        }
     }
 
     fn commands_and_view(&mut self) -> (&mut Commands, CommandView<'_>) {

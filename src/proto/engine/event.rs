@@ -102,6 +102,8 @@ pub enum Event<'a> {
     Reload(Box<Model>),
     /// An operator command. [`super::Engine::take_replies`] returns the reply.
     Command(OperatorCommand),
+    /// A poll shows that the node which advertises from `master` is MASTER for the named instance.
+    ReportedMaster { instance: &'a str, master: IpAddr },
     /// Reset the counters of all instances.
     ClearCounters,
     /// Shut down: stop the services, release the VIPs and return the leases.

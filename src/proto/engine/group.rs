@@ -124,6 +124,11 @@ impl SyncGroups {
         self.index_of(slot).map(|group| self.groups[group].name.clone())
     }
 
+    /// Returns the ID of the instance's group.
+    pub(super) fn id(&self, slot: Slot) -> Option<InstanceId> {
+        self.index_of(slot).map(|group| self.groups[group].id)
+    }
+
     /// Whether the instance is in a group that has notify scripts.
     pub(super) fn has_scripts(&self, slot: Slot) -> bool {
         self.index_of(slot).is_some_and(|group| self.groups[group].scripts.has_any_except_drain())

@@ -76,6 +76,10 @@ pub struct InstanceStatus {
     pub counters: Counters,
     /// The maintenance or switchover command in effect for the instance, if any.
     pub admin_override: Option<AdminOverride>,
+    /// Whether the instance has received no advert since its automatic switchover began.
+    pub is_master_unheard: bool,
+    /// The master that polls show meanwhile. The instance then stays out of the election.
+    pub reported_master: Option<IpAddr>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service that the instance is waiting for, because it is still starting or stopping.
@@ -100,13 +104,16 @@ pub struct InstanceStatus {
     /// Whether notify scripts of the instance are queued or running. Set by the engine's caller, which runs
     /// the scripts.
     pub is_notifying: bool,
+    /// When the notify scripts of the instance and its sync group had all ended; `None` while any is queued or running.
+    /// Set by the engine's caller.
+    pub notified_at: Option<Instant>,
     /// Whether the kernel has rejected a VIP that has no `no_track`. Set by the engine's caller, which adds the VIPs.
     pub lacks_vip: bool,
     /// See [`Instance::adverts`]. Set by the engine's caller, which has the current time.
     pub adverts: Adverts,
     /// See [`EngineView::group_master`](super::EngineView::group_master). Set by the engine's caller, like `adverts`.
     pub group_master: Option<IpAddr>,
-    /// The state of the instance's `client_probe`. Set by the engine's caller, because it never affects an election.
+    /// The state of the instance's `client_probe`. Set by the engine's caller, because no election reads it.
     pub client_probe: Option<Box<ClientProbeStatus>>,
     /// Set while the instance drains or forwards TCP connections.
     pub drain: Option<Box<DrainStatus>>,
@@ -148,6 +155,8 @@ impl InstanceStatus {
             last_advert: election.last_advert(),
             counters: instance.counters(),
             admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),
+            is_master_unheard: false,
+            reported_master: election.conditions().reported_master,
             conflicts: instance.conflicts().collect(),
             pending: None,
             awaited_master: awaited_master.map(|peer| peer.address),
@@ -159,6 +168,7 @@ impl InstanceStatus {
             waits_for_fence: None,
             fence_error: None,
             is_notifying: false,
+            notified_at: Some(since),
             lacks_vip: false,
             adverts: Adverts::Unknown,
             group_master: None,
@@ -167,6 +177,11 @@ impl InstanceStatus {
             drain_warning: None,
             hiccups: Vec::new(),
         }
+    }
+
+    /// Whether the instance stays out of the election because of its services, or for a master that it does not hear.
+    pub fn abstains(&self) -> bool {
+        self.reported_master.is_some() || self.takeover.as_ref().is_some_and(|takeover| takeover.abstains)
     }
 
     pub(super) fn add_takeover(&mut self, entry: &TakeoverEntry, services: Option<Box<TakeoverStatus>>) {

@@ -79,6 +79,11 @@ impl<'a> EngineView<'a> {
         })
     }
 
+    /// Returns the ID under which the notify scripts of the sync group of the instance at `position` run.
+    pub fn group_id(self, position: usize) -> Option<InstanceId> {
+        self.groups.id(Slot::new(position))
+    }
+
     /// Whether an interface called `name` exists.
     pub fn has_interface(self, name: &IfName) -> bool {
         self.host.interfaces().by_name(name).is_some()
@@ -242,7 +247,14 @@ impl<'a> EngineView<'a> {
         let penalties = self.impairments.penalties(id).cloned().collect();
         let drain = self.drains.status(id).map(Box::new);
         let drain_warning = self.drains.warning(id).map(Box::new);
-        InstanceStatus { penalties, drain, drain_warning, hiccups: self.hiccups.of(id), ..status }
+        InstanceStatus {
+            is_master_unheard: self.operator.admin().unheard().contains(id),
+            penalties,
+            drain,
+            drain_warning,
+            hiccups: self.hiccups.of(id),
+            ..status
+        }
     }
 
     /// Returns the name and last known state of every service.

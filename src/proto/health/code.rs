@@ -78,6 +78,8 @@ pub enum Code {
     MailFailed,
     DefaultRouteLost,
     Flapping,
+    MoveFailed,
+    FailoverSuspended,
 }
 
 /// The fixed properties of a [`Code`].
@@ -118,6 +120,8 @@ impl Code {
         Self::MailFailed,
         Self::Maintenance,
         Self::SwitchoverHold,
+        Self::MoveFailed,
+        Self::FailoverSuspended,
         Self::EtcdUnavailable,
         Self::LeaseMissing,
         Self::FencingPending,
@@ -366,6 +370,20 @@ impl Code {
                 Warning,
                 "Preemption suspended after a switchover",
                 "Run `vrrpd switchover --back NAME` to end the hold.",
+            ),
+            Self::MoveFailed => (
+                "move_failed",
+                Warning,
+                "A node served no clients as MASTER",
+                "Repair the service or the firewall on that node, and then repeat the command. The warning ends when a client \
+                 probe has verified that node as MASTER, or when vrrpd is restarted.",
+            ),
+            Self::FailoverSuspended => (
+                "failover_suspended",
+                Warning,
+                "Automatic switchover suspended",
+                "Find out with `vrrpd why` on each node why the client probe has failed. Until this warning ends, only \
+                 `vrrpd switchover` moves the VIP away from a node that does not answer the probe.",
             ),
             Self::EtcdUnavailable => (
                 "etcd_unavailable",

@@ -44,6 +44,13 @@ pub enum PauseReason {
     ForeignVip(IpAddr),
 }
 
+impl PauseReason {
+    /// Whether the pause ends as soon as another node is heard as MASTER.
+    pub fn awaits_master(&self) -> bool {
+        matches!(self, Self::HoldsVip | Self::NoAdverts)
+    }
+}
+
 impl fmt::Display for PauseReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -18,8 +18,11 @@ pub struct InstanceConditions {
     /// Whether the instance is a master that has a fault but keeps advertising until its services have
     /// stopped. The fault is not listed in `faults` until then.
     pub defers_fault: bool,
-    /// Whether the instance must stay out of the election for now, because it could not run its services.
+    /// Whether the instance must stay out of the election for now, because it could not run its services, or does not hear
+    /// the new master after its automatic switchover.
     pub abstains: bool,
+    /// The master that only polls show, for which the instance abstains after its automatic switchover.
+    pub reported_master: Option<IpAddr>,
     /// Whether services run with the VIPs. A master that loses the election then advertises until they have stopped.
     pub has_services: bool,
     /// The other master for whose services this new master is waiting to stop.
@@ -43,6 +46,7 @@ impl InstanceConditions {
             faults: vec![Fault::NoSource],
             defers_fault: false,
             abstains: false,
+            reported_master: None,
             has_services: false,
             awaited_master: None,
             waiting: false,
@@ -58,7 +62,7 @@ impl InstanceConditions {
         self.path.as_ref().and_then(|path| path.interface)
     }
 
-    /// Whether the instance may be MASTER: it is neither in maintenance mode nor unable to run its services.
+    /// Whether the instance may be MASTER: it is not in maintenance mode, and does not abstain.
     pub(super) fn may_be_master(&self) -> bool {
         self.admin_state != AdminState::Maintenance && !self.abstains
     }

@@ -721,7 +721,8 @@ impl Election {
             }
             Phase::Master(_) | Phase::Leaving(_) if !self.conditions.may_be_master() => {
                 self.release_under(before, out);
-                self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
+                let why = self.switchover_role.unheard_reason(Reason::Maintenance);
+                self.enter_backup(now, Wait::MasterDown, why, out);
             }
             Phase::Master(_) | Phase::Leaving(_) => {
                 if let Some(path) = &before.path {
@@ -1022,7 +1023,7 @@ impl Election {
             self.yield_to(now, peer, interval, out);
         } else if self.is_master() {
             out.apply(self, Effect::RemoveVips);
-            self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
+            self.enter_backup(now, Wait::MasterDown, self.switchover_role.unheard_reason(Reason::Group), out);
         }
     }
 }
@@ -1081,7 +1082,7 @@ impl Election {
     /// Whether an advert shows a master that hands the VIPs back after a switchover: this node is reclaiming them, or
     /// holds while that master drops its priority to 1.
     fn is_offered(&self, sender: Peer) -> bool {
-        let is_reclaiming = self.switchover_role == SwitchoverRole::Reclaiming;
+        let is_reclaiming = self.switchover_role.is_reclaiming();
         let is_handed_back =
             self.conditions.admin_state == AdminState::Hold && self.master.has_dropped_to_lowest(sender);
         sender.priority < self.conditions.priority && (is_reclaiming || is_handed_back)

@@ -75,6 +75,6 @@ pub use resources::{HeldResources, InterfaceAddress, InterfaceRoute, Routing};
 pub use sighting::{AddressProbe, Evidence, Sighting};
 pub(crate) use slot::Slot;
 pub use state::{AdminState, InstanceId, Peer, ResumeState, State};
-pub use switchover_role::{DegradedPriorities, SwitchoverRole};
+pub use switchover_role::{DegradedPriorities, MovePurpose, SwitchoverRole};
 pub use takeover_cause::Predecessor;
 pub use vips::Vips;

@@ -45,6 +45,9 @@ pub enum Reason {
     Lease,
     /// An operator put this node into maintenance mode, and the peer with this address and priority took over.
     MaintenanceHandover(IpAddr, Priority),
+    /// This node switched over by itself, because a client probe with `failover` was failing. The field is as in
+    /// [`Self::Switchover`].
+    ClientProbe(Option<(IpAddr, Priority)>),
 }
 
 impl Reason {
@@ -70,6 +73,7 @@ impl Reason {
             Self::Stalled => "stalled",
             Self::Switchover(_) => "switchover",
             Self::Maintenance | Self::MaintenanceHandover(..) => "maintenance",
+            Self::ClientProbe(_) => "client_probe",
             Self::Services => "services",
             Self::Lease => "lease",
         }
@@ -90,6 +94,7 @@ impl fmt::Display for Reason {
             Self::Release(from) => write!(f, "{from} resigned with priority 0"),
             Self::HigherPriority(from, priority)
             | Self::Switchover(Some((from, priority)))
+            | Self::ClientProbe(Some((from, priority)))
             | Self::MaintenanceHandover(from, priority) => {
                 write!(f, "{from}, priority {priority}")
             }
@@ -101,6 +106,7 @@ impl fmt::Display for Reason {
             | Self::AddressRemoved
             | Self::Stalled
             | Self::Switchover(None)
+            | Self::ClientProbe(None)
             | Self::Maintenance
             | Self::Services
             | Self::Lease => Ok(()),

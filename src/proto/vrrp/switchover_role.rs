@@ -14,7 +14,7 @@ pub enum SwitchoverRole {
     Idle,
     /// The VIPs are moving to a peer.
     Leaving {
-        is_maintenance: bool,
+        purpose: MovePurpose,
         /// The command has `--release`.
         is_release: bool,
         /// The instance does not yield to a peer with one of these priorities.
@@ -23,10 +23,39 @@ pub enum SwitchoverRole {
     /// The instance stayed MASTER when the peer with this address and priority tried to take over.
     Refused(IpAddr, Priority),
     /// The instance is taking its VIPs back. It preempts without delay, even with `nopreempt`.
-    Reclaiming,
+    Reclaiming {
+        /// The instance advertises priority 255 meanwhile, because it may not outrank the peer.
+        overrules: bool,
+    },
+}
+
+/// Why the VIPs are moving to a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MovePurpose {
+    Switchover,
+    Maintenance,
+    /// A client probe with `failover` gets no answer from this node.
+    Failover,
 }
 
 impl SwitchoverRole {
+    pub(super) fn is_reclaiming(self) -> bool {
+        matches!(self, Self::Reclaiming { .. })
+    }
+
+    pub(crate) fn overrules(self) -> bool {
+        self == Self::Reclaiming { overrules: true }
+    }
+
+    /// Returns the reason for leaving MASTER without an advert from a successor, which is `usual` except in an
+    /// automatic switchover.
+    pub(super) fn unheard_reason(self, usual: Reason) -> Reason {
+        match self {
+            Self::Leaving { purpose: MovePurpose::Failover, .. } => Reason::ClientProbe(None),
+            _ => usual,
+        }
+    }
+
     /// Whether the VIPs are moving, and a peer with `priority` must not get them.
     pub(super) fn refuses(self, priority: Priority) -> bool {
         matches!(self, Self::Leaving { refuses, .. } if refuses.contains(priority))
@@ -35,7 +64,8 @@ impl SwitchoverRole {
     /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.
     pub(super) fn reason(self, peer: Option<(IpAddr, Priority)>) -> Reason {
         match self {
-            Self::Leaving { is_maintenance: true, .. } => peer
+            Self::Leaving { purpose: MovePurpose::Failover, .. } => Reason::ClientProbe(peer),
+            Self::Leaving { purpose: MovePurpose::Maintenance, .. } => peer
                 .map_or(Reason::Maintenance, |(from, priority)| Reason::MaintenanceHandover(from, priority)),
             _ => Reason::Switchover(peer),
         }

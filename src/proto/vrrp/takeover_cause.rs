@@ -48,7 +48,7 @@ impl TakeoverCause {
         role: SwitchoverRole,
     ) -> Self {
         let has_timer_expired = timer.expiry(waits) <= now;
-        Self { now, timer, has_timer_expired, master, is_reclaiming: role == SwitchoverRole::Reclaiming }
+        Self { now, timer, has_timer_expired, master, is_reclaiming: role.is_reclaiming() }
     }
 
     /// Returns the reason for status output.

@@ -38,6 +38,8 @@ pub struct NotifyRunner {
     pids: HashMap<RunId, i32>,
     /// The instances whose [`Self::running`] scripts may have changed.
     changed: HashSet<InstanceId>,
+    /// When a script of each instance last ended.
+    last_exits: HashMap<InstanceId, Instant>,
     failures: Failures,
     starter: Starter,
     /// The notify scripts that have just been started and may still be using the CPU.
@@ -245,6 +247,11 @@ impl NotifyRunner {
         self.queue.has_scripts(instance)
     }
 
+    /// Returns when a script of this instance last ended.
+    pub fn last_exit(&self, instance: InstanceId) -> Option<Instant> {
+        self.last_exits.get(&instance).copied()
+    }
+
     /// Returns the scripts of an instance that a replacement VRRP process would have to adopt, oldest first.
     pub fn running(&self, instance: InstanceId) -> impl Iterator<Item = RunningScript> {
         self.queue.running(instance).filter_map(|id| {
@@ -307,6 +314,7 @@ impl NotifyRunner {
                 if let Some(((_, job), result)) = self.groups.remove(&id).zip(result) {
                     self.record_result(&job, &result);
                 }
+                self.last_exits.extend(self.queue.owner(id).map(|instance| (instance, now)));
                 self.queue.ended(now, id);
                 self.take_steps(now, "");
             }

@@ -142,7 +142,7 @@ fn shows_standby(views: &[NodeView]) -> bool {
 fn query(scenario: &Scenario, command: Command) -> SwitchoverQuery {
     let names = vec![scenario.layout.unit().to_owned()];
     match command {
-        Command::MaintenanceOff { .. } => SwitchoverQuery::Rejoin { names },
+        Command::MaintenanceOff { .. } => SwitchoverQuery::Rejoin { names, needs_health: false },
         _ => SwitchoverQuery::Before {
             names,
             to: command.target().map(node_name),

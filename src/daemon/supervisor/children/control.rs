@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+use vrrpd_control::moves::MoveStatus;
 use vrrpd_control::nodes::{ReloadQuery, SwitchoverQuery};
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
@@ -100,9 +101,6 @@ pub(super) enum ControlEvent {
 }
 
 impl ControlProcess {
-    /// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
-    pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(8);
-
     /// Creates the supervisor's state for a control process that will listen at `path`. [`Self::configure`] opens the
     /// sockets. After an upgrade, `sockets` are the inherited listeners.
     pub(crate) fn new(
@@ -238,6 +236,15 @@ impl ControlProcess {
     /// Answers the request for the health problems that was made at `requested_at`.
     pub(crate) fn send_problems(&mut self, requested_at: Instant, problems: Vec<Problem>) {
         self.send(&ToControl::Problems { requested_at, problems });
+    }
+
+    /// Whether no control process is running, and one may be started now.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.process.is_running() && !self.process.is_restart_pending() && self.embedded.is_none()
+    }
+
+    pub(crate) fn set_moves(&mut self, moves: Vec<MoveStatus>) {
+        self.send(&ToControl::Moves(moves));
     }
 
     /// Asks the control process to poll the other nodes for the command `id`. Returns false if it is not running.

@@ -399,7 +399,7 @@ mod tests {
             reason: "ü\n".into(),
             until: Some(9),
             until_boot,
-            expires: None,
+            ..CommandInfo::default()
         };
         (key, AdminOverride { state: duty, info: remark.into(), ..AdminOverride::default() })
     }

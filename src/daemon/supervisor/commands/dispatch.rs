@@ -1,34 +1,31 @@
 //! Translates operator commands into requests to the supervisor, and tracks each one until its reply has been sent.
 
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
+use vrrpd_control::moves::{MoveKind, MoveRecords, MoveRequest, MoveStatus, Moves, Step};
 use vrrpd_control::nodes::{SwitchoverAnswer, SwitchoverQuery, UnitObservation};
-use vrrpd_control::verification::MoveCommand;
-use vrrpd_control::{
-    COMMAND_SOCKET, Conclusion, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of,
-};
+use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::config::{GlobalDefs, Model};
-use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
+use vrrpd_proto::health::Problem;
 use vrrpd_sys::kernel;
 
 use super::admin_state::{AdminStore, AfterWrite};
-use super::peer_checks::{PeerChecks, Step};
 use super::socket::{CommandId, CommandSocket, Received, Requester};
-use super::verifications::{self, Verifications};
 use crate::daemon::process::pid_paths::PidPaths;
+use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
 /// The command socket, the commands in progress, and the administrative state.
 pub(crate) struct Commands {
     socket: CommandSocket,
     admin_state: AdminStore,
-    peer_checks: PeerChecks,
-    verifications: Verifications,
+    moves: Moves,
     /// Commands that the VRRP process has not answered yet.
     awaiting_vrrp: Vec<CommandId>,
 }
@@ -49,6 +46,12 @@ pub(crate) enum Request {
     Peers(CommandId, SwitchoverQuery),
     /// A request to the control process, whose answer must be passed to [`Commands::vips_observed`] with the number.
     Observe(u32, Vec<String>),
+    /// The VRRP process must know that a poll shows this master for the named instance.
+    ReportMaster(String, IpAddr),
+    /// The VRRP process must run the client probes of the named instances.
+    RunProbes(Vec<String>),
+    /// The control process must show these moves.
+    Publish(Vec<MoveStatus>),
 }
 
 impl Request {
@@ -61,13 +64,12 @@ impl Request {
 
 impl Commands {
     /// Loads the administrative state. [`Self::configure`] opens the command socket, or uses the `inherited` one after an
-    /// upgrade.
-    pub(crate) fn new(paths: &PidPaths, inherited: Option<OwnedFd>) -> Self {
+    /// upgrade, which also hands over the `records` of earlier moves.
+    pub(crate) fn new(paths: &PidPaths, inherited: Option<OwnedFd>, records: MoveRecords) -> Self {
         Self {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
             admin_state: AdminStore::load(paths),
-            peer_checks: PeerChecks::default(),
-            verifications: Verifications::default(),
+            moves: Moves::new(records),
             awaiting_vrrp: Vec::new(),
         }
     }
@@ -79,8 +81,7 @@ impl Commands {
 
     pub(crate) fn configure(&mut self, model: &Model) {
         self.open_socket(&model.global);
-        self.peer_checks.configure(model);
-        self.verifications.configure(model);
+        self.moves.configure(model);
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.
@@ -91,15 +92,10 @@ impl Commands {
     /// Whether an operator command or a write of the maintenance file is in progress that an upgrade would
     /// interrupt.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.awaiting_vrrp.is_empty()
-            || self.peer_checks.is_busy()
-            || self.verifications.is_busy()
-            || self.admin_state.is_writing()
+        !self.awaiting_vrrp.is_empty() || self.moves.is_busy() || self.admin_state.is_writing()
     }
 
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
-        self.peer_checks.finish(id);
-        self.verifications.finish(id);
         self.socket.reply(id, outcome);
     }
 
@@ -109,14 +105,16 @@ impl Commands {
         }
     }
 
-    /// Waits for an operator command or for the end of a write of the maintenance file. Returns `None` if the
-    /// supervisor has nothing to do. Cancel-safe.
+    /// Waits for an operator command, the next step of a move, or the end of a write of the maintenance file. Returns
+    /// `None` if the supervisor has nothing to do. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Request> {
+        if let Some(step) = self.moves.next_step(kernel::now()) {
+            return self.take_step(step);
+        }
         tokio::select! {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
-            step = self.peer_checks.next() => self.take_step(step),
-            () = self.verifications.wait() => self.advance_verification(),
+            () = sleep_until(self.moves.deadline()) => None,
             (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
@@ -128,7 +126,7 @@ impl Commands {
     ) -> Option<Request> {
         let to = if let ControlCommand::Switchover { to, .. } = &command { to.clone() } else { None };
         let is_forced = matches!(command, ControlCommand::Maintenance { force: true, .. });
-        let verified_move = MoveCommand::of(&command);
+        let kind = MoveKind::of(&command);
         let (names, action, info) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload { force, dry_run, deny_warnings } => {
@@ -174,58 +172,28 @@ impl Commands {
                 (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
         };
-        if let Some(verified_move) = verified_move {
-            self.verifications.add(id, verified_move, names.clone());
-        }
         let command = OperatorCommand { id, names, action, info: Arc::new(info) };
-        let step = if is_forced { Step::Execute(command) } else { self.peer_checks.before(command, to)? };
-        self.take_step(step)
+        self.moves.begin(kernel::now(), MoveRequest { command, kind, to, is_forced });
+        None
     }
 
     fn take_step(&mut self, step: Step) -> Option<Request> {
         match step {
             Step::Ask(id, query) => return Some(Request::Peers(id, query)),
-            Step::Execute(command) => {
-                let command = self.verifications.before(command)?;
-                return self.execute(command);
-            }
-            Step::Refuse(id, message) => {
-                info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
-                self.reply(id, Outcome::Failed(message));
-            }
-            Step::UnknownNode(id, message) => {
-                self.reply(id, Outcome::refused(RefusalReason::UnknownName, message))
-            }
-            Step::Conclude(id, conclusion) => self.conclude(id, conclusion),
+            Step::Observe(number, names) => return Some(Request::Observe(number, names)),
+            Step::Execute(command) => return self.execute(command),
+            Step::ReportMaster(instance, master) => return Some(Request::ReportMaster(instance, master)),
+            Step::RunProbes(instances) => return Some(Request::RunProbes(instances)),
+            Step::Publish(moves) => return Some(Request::Publish(moves)),
+            Step::Refuse(id, outcome) => self.reply(id, outcome),
+            Step::Reply(id, outcome) => self.admin_state.reply_after_write(id, outcome),
         }
         None
     }
 
-    fn conclude(&mut self, id: CommandId, conclusion: Conclusion) {
-        if let Some(outcome) = self.verifications.after(id, conclusion) {
-            self.admin_state.reply_after_write(id, outcome);
-        }
-    }
-
-    fn advance_verification(&mut self) -> Option<Request> {
-        match self.verifications.step(|id| self.socket.is_awaited(id))? {
-            verifications::Step::Observe(number, names) => Some(Request::Observe(number, names)),
-            verifications::Step::Execute(command) => self.execute(command),
-            verifications::Step::Undo(command) => Some(Request::Vrrp(command)),
-            verifications::Step::Reply(id, outcome) => {
-                self.admin_state.reply_after_write(id, outcome);
-                None
-            }
-        }
-    }
-
     /// Ends a command that the VRRP process cannot execute or complete.
     fn fail(&mut self, id: CommandId, outcome: Outcome) {
-        if self.verifications.is_undoing(id) {
-            self.verifications.record_undo(id, outcome);
-        } else {
-            self.reply(id, outcome);
-        }
+        self.moves.record_error(kernel::now(), id, outcome);
     }
 
     fn execute(&mut self, command: OperatorCommand) -> Option<Request> {
@@ -254,18 +222,17 @@ impl Commands {
                 if !matches!(command.action, OperatorAction::Service(_)) {
                     message += ". Add --until-boot or --force to enter maintenance without storing it";
                 }
-                self.reply(command.id, Outcome::Failed(message));
+                self.fail(command.id, Outcome::Failed(message));
             }
             (AfterWrite::Reply(id, mut outcome), failure) => {
-                if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, &failure)
-                {
-                    *text = format!(
-                        "{text}\nWarning: this change is not stored, so a restart of vrrpd undoes it. {failure}"
-                    );
-                } else if let Outcome::Done(text) = &mut outcome
+                if let Some(failure) = failure {
+                    outcome.add_line(&format!(
+                        "Warning: this change is not stored, so a restart of vrrpd undoes it. {failure}"
+                    ));
+                } else if outcome.is_success()
                     && let Some(warning) = self.admin_state.reboot_warning()
                 {
-                    *text = format!("{text}\n{warning}");
+                    outcome.add_line(&warning);
                 }
                 self.reply(id, outcome);
             }
@@ -288,25 +255,18 @@ impl Commands {
     pub(crate) fn vrrp_answered(&mut self, results: Vec<(CommandId, OperatorReply)>) {
         for (id, result) in results {
             self.awaiting_vrrp.retain(|pending| *pending != id);
-            if self.verifications.is_undoing(id) {
-                self.verifications.record_undo(id, outcome_of(&result));
-                continue;
-            }
-            self.verifications.record_reply(id);
-            if let Some(conclusion) = self.peer_checks.after(id, result) {
-                self.conclude(id, conclusion);
-            }
+            self.moves.record_reply(kernel::now(), id, result);
         }
     }
 
     /// Records the answer to a [`Request::Peers`].
     pub(crate) fn peers_answered(&mut self, id: CommandId, answer: SwitchoverAnswer) {
-        self.peer_checks.record(id, answer);
+        self.moves.record_answer(id, answer);
     }
 
     /// Records the answer to a [`Request::Observe`].
-    pub(crate) fn vips_observed(&mut self, number: u32, units: Option<Vec<UnitObservation>>) {
-        self.verifications.record(number, units);
+    pub(crate) fn vips_observed(&mut self, number: u32, units: Option<&[UnitObservation]>) {
+        self.moves.record_observation(kernel::now(), number, units);
     }
 
     /// Fails the commands that the VRRP process had not answered when it exited.
@@ -315,6 +275,15 @@ impl Commands {
             let message = "The VRRP process exited before the command completed; check `vrrpd status` and run the command again";
             self.fail(id, Outcome::Failed(message.to_owned()));
         }
+    }
+
+    pub(crate) fn moves(&self) -> &Moves {
+        &self.moves
+    }
+
+    /// Returns the health problems of the maintenance file and of earlier moves.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
+        self.admin_state.problem().into_iter().chain(self.moves.problems())
     }
 
     pub(crate) fn admin_state(&mut self) -> &mut AdminStore {

@@ -2,9 +2,7 @@
 
 mod admin_state;
 mod dispatch;
-mod peer_checks;
 mod socket;
-mod verifications;
 
 pub(super) use admin_state::{AdminStore, parse as parse_maintenance_file};
 pub(super) use dispatch::{Commands, Request};

@@ -166,11 +166,6 @@ impl CommandSocket {
         (self.next, received)
     }
 
-    /// Whether the client that has sent a command still waits for the reply.
-    pub(crate) fn is_awaited(&self, id: CommandId) -> bool {
-        self.waiting.get(&id).is_some_and(|reply| !reply.is_closed())
-    }
-
     /// Sends the reply to a command, if it is still pending.
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
         if let Some(waiting) = self.waiting.remove(&id) {

@@ -14,7 +14,7 @@ use super::processes::Process;
 use crate::daemon::ipc::vrrp::{StoredConfig, ToVrrp};
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::children::Children;
-use crate::daemon::supervisor::commands::AdminStore;
+use crate::daemon::supervisor::commands::Commands;
 use crate::daemon::supervisor::reload::Reload;
 
 /// The recipients of one collection of problems.
@@ -80,7 +80,7 @@ impl Collector {
         children: &mut Children,
         config: &StoredConfig,
         reload: &Reload,
-        admin: &AdminStore,
+        commands: &Commands,
         mailer: &Mailer,
     ) -> Option<(Readers, Vec<Problem>)> {
         if self.current.is_none() {
@@ -113,7 +113,7 @@ impl Collector {
         problems.extend(children.seccomp().problems());
         problems.extend(config.errors.problems());
         problems.extend(reload.problem());
-        problems.extend(admin.problem());
+        problems.extend(commands.problems());
         problems.extend(mailer.problem().filter(|_| config.global.warn_on_notify_failure));
         Some((self.current.take()?, merge(problems)))
     }

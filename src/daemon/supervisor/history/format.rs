@@ -49,6 +49,9 @@ struct InstanceLine {
     identity: Option<Identity>,
     state: State,
     reason: Reason,
+    /// Marks a `reason` of [`Reason::Switchover`] that stands for [`Reason::ClientProbe`], which 1.2.0 cannot parse.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    client_probe: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cause: Option<Redacted>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -97,6 +100,10 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
         Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }) => {
             let unix_ms = unix_ms(at, earlier_run);
             let full_cause = cause.as_ref().and_then(Redacted::full);
+            let (reason, client_probe) = match reason {
+                Reason::ClientProbe(peer) => (Reason::Switchover(peer), true),
+                reason => (reason, false),
+            };
             serde_json::to_vec(&InstanceLine {
                 unix_ms,
                 at,
@@ -104,6 +111,7 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
                 identity,
                 state,
                 reason,
+                client_probe,
                 cause,
                 full_cause,
                 redacted: true,
@@ -132,8 +140,22 @@ pub(crate) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
 }
 
 fn decode_instance(line: &[u8]) -> Option<Entry> {
-    let InstanceLine { unix_ms, at, name, identity, state, reason, cause, full_cause, redacted } =
-        serde_json::from_slice(line).ok()?;
+    let InstanceLine {
+        unix_ms,
+        at,
+        name,
+        identity,
+        state,
+        reason,
+        client_probe,
+        cause,
+        full_cause,
+        redacted,
+    } = serde_json::from_slice(line).ok()?;
+    let reason = match reason {
+        Reason::Switchover(peer) if client_probe => Reason::ClientProbe(peer),
+        reason => reason,
+    };
     let cause = cause.map(|cause| cause.restore(full_cause, redacted).visible_within(MAX_TEXT_LEN));
     let earlier_run = Some(Duration::from_millis(unix_ms));
     Some(Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }))
@@ -191,6 +213,18 @@ mod tests {
         assert_eq!(json["cause"], "exited with status 1 (output hidden; see the log)");
         assert_eq!(json["full_cause"], full);
         assert_eq!(decode_instance(&line), Some(entry));
+    }
+
+    #[test]
+    fn an_automatic_switchover_is_stored_with_a_reason_that_an_older_release_knows() {
+        let change = |reason| InstanceTransition { reason, ..instance_changes(SAMPLE).swap_remove(3) };
+        let automatic = Entry::Instance(change(Reason::ClientProbe(None)));
+        let manual = Entry::Instance(change(Reason::Switchover(None)));
+
+        let line = encode_line(automatic.clone(), Duration::ZERO).unwrap();
+        assert_eq!(decode_instance(&line), Some(automatic));
+        let without_flag = String::from_utf8(line).unwrap().replace("\"client_probe\":true,", "");
+        assert_eq!(decode_instance(without_flag.as_bytes()), Some(manual));
     }
 
     #[test]

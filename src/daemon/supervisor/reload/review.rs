@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, MaybeDone, maybe_done};
 use tokio::time::timeout;
+use vrrpd_control::moves::POLL_TIMEOUT;
 use vrrpd_control::nodes::ReloadQuery;
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{Model, VrrpTakeover};
@@ -98,7 +99,7 @@ impl Review {
         });
         let cluster = async {
             let Some(answer) = answer else { return ClusterFacts::default() };
-            timeout(ControlProcess::POLL_TIMEOUT, answer)
+            timeout(POLL_TIMEOUT, answer)
                 .await
                 .ok()
                 .and_then(Result::ok)

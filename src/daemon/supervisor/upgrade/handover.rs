@@ -10,6 +10,7 @@ use std::os::fd::RawFd;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use vrrpd_control::InstanceTransition;
+use vrrpd_control::moves::MoveRecords;
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::config::{Command, Fifo, InstanceKey, Model, Place, Test};
 use vrrpd_model::text::{Redacted, Secret};
@@ -92,6 +93,9 @@ pub(crate) struct UpgradeHandover {
     /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) node_alerts: Vec<Value>,
+    /// The limits of automatic switchovers, and the warnings about failed moves.
+    #[serde(default, skip_serializing_if = "MoveRecords::is_empty")]
+    pub(crate) moves: MoveRecords,
     /// The ID that selected the `@ID` lines of the running configuration; `None` from 1.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) config_id: Option<String>,

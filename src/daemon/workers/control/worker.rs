@@ -253,7 +253,11 @@ impl EventLoop<'_> {
                     FromControl::VipsObserved(number, control::observe_vips(&service, &names).await)
                 });
             }
-            ToControl::Invalidate => service.invalidate(),
+            ToControl::Moves(moves) => service.update(|cache| cache.set_moves(moves)),
+            ToControl::Invalidate => {
+                service.invalidate();
+                service.update(|cache| cache.nodes.record_command());
+            }
             ToControl::End => return ControlFlow::Break(()),
         }
         ControlFlow::Continue(())

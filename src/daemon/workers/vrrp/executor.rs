@@ -149,7 +149,7 @@ impl Executor {
         self.watch_routing(model);
         self.resets.configure(kernel::now(), model);
         self.drains.configure(model, &mut self.firewall);
-        if model.global.has_fast_handover {
+        if model.global.has_fast_handover || model.client_probes.iter().any(|probe| probe.failover) {
             self.firewall.load_module();
         }
 
@@ -646,6 +646,23 @@ impl Executor {
     /// Whether notify scripts of this instance are queued or running.
     pub(super) fn has_notify_scripts(&self, id: InstanceId) -> bool {
         self.notify_scripts.has_scripts(id) || self.backlog.has_notice(id)
+    }
+
+    /// Returns when the notify scripts of these instances and sync groups had all ended, which is no earlier than
+    /// `since`. Returns `None` while any is queued or running.
+    pub(super) fn notified_at(
+        &self,
+        ids: impl Iterator<Item = InstanceId>,
+        since: Instant,
+    ) -> Option<Instant> {
+        let mut latest = since;
+        for id in ids {
+            if self.has_notify_scripts(id) {
+                return None;
+            }
+            latest = latest.max(self.notify_scripts.last_exit(id).unwrap_or(since));
+        }
+        Some(latest)
     }
 
     /// Whether notify scripts of this instance have yet to start.

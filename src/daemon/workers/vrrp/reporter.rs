@@ -153,6 +153,8 @@ impl Reporter {
             }
             status.client_probe = client_probes.status(now, id, instance).map(Box::new);
             status.is_notifying = executor.has_notify_scripts(id);
+            let notifying = engine.view().group_id(position).into_iter().chain([id]);
+            status.notified_at = executor.notified_at(notifying, status.since);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
         let global = is_last.then(|| GlobalStatus {

@@ -433,6 +433,12 @@ impl Worker {
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
+            ToVrrp::ReportedMaster(instance, master) => {
+                self.handle(Event::ReportedMaster { instance: &instance, master })
+            }
+            ToVrrp::RunClientProbes(instances) => {
+                self.client_probes.run_now(kernel::now(), self.driver.engine(), &instances)
+            }
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),

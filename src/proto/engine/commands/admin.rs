@@ -1,18 +1,24 @@
 //! The administrative state of each instance: the lasting effect of `maintenance` and `switchover`.
 
+use std::time::Duration;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{Instant, Priority};
 
 use super::message::{AdminOverride, Clock};
+use super::unheard::UnheardMasters;
 use super::weights::degraded_priorities;
 use crate::engine::InstanceRef;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::vrrp::{AdminState, InstanceId, Slot};
 
-/// The administrative states that operators have set.
+/// For how long after a takeover the hold that it has ended can resume. That exceeds the verification of a move.
+const HOLD_RESUME_TIME: Duration = Duration::from_secs(120);
+
+/// The administrative states that operators and automatic switchovers have set.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct AdminStates {
     /// The administrative state of each instance for which an operator has set one.
@@ -21,6 +27,9 @@ pub(in crate::engine) struct AdminStates {
     has_changed: bool,
     /// When the first administrative state with a time limit expires.
     first_expiry: Option<Instant>,
+    unheard: UnheardMasters,
+    /// The holds that have ended because their instances became MASTER, and when.
+    ended_holds: FxHashMap<InstanceId, (AdminOverride, Instant)>,
 }
 
 impl AdminStates {
@@ -40,12 +49,32 @@ impl AdminStates {
         self.has_changed
     }
 
-    /// Returns when the first administrative state expires.
+    pub(crate) fn unheard(&self) -> &UnheardMasters {
+        &self.unheard
+    }
+
+    pub(crate) fn unheard_mut(&mut self) -> &mut UnheardMasters {
+        &mut self.unheard
+    }
+
+    /// Whether an advert can change an administrative state.
+    pub(crate) fn follows_adverts(&self) -> bool {
+        !self.by_id.is_empty() || !self.ended_holds.is_empty()
+    }
+
+    /// Returns when to call [`Self::expire`].
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.first_expiry
+        Instant::earliest(&[self.first_expiry, self.unheard.deadline()])
     }
 
     pub(crate) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
+        self.ended_holds.remove(&id);
+        if !state.is_automatic_hold() {
+            self.unheard.end(id);
+        } else if !self.get(id).is_some_and(AdminOverride::is_automatic_hold) {
+            self.unheard.begin(id);
+        }
+
         if *state == AdminOverride::default() {
             self.by_id.remove(&id);
         } else {
@@ -63,6 +92,10 @@ impl AdminStates {
         settings: &VrrpInstance,
         priority: Priority,
     ) -> Option<Priority> {
+        // An address owner's priority never falls, and a master that undoes its automatic switchover has it only briefly.
+        if priority.is_owner() {
+            return None;
+        }
         let hold = self.by_id.get_mut(&id).filter(|entry| entry.state == AdminState::Hold)?;
         self.has_changed |= hold.master_priority.is_none();
         let at_handover = *hold.master_priority.get_or_insert(priority);
@@ -85,17 +118,44 @@ impl AdminStates {
         self.first_expiry = self.by_id.values().filter_map(|entry| entry.info.expires).min();
     }
 
-    /// Clears [`AdminState::Hold`] for an instance that has become MASTER, or whose master's priority has fallen.
+    /// Keeps the instances that start on an automatic hold out of the election, until an advert or a poll shows whether
+    /// there is a master.
+    pub(crate) fn await_masters(&mut self, now: Instant) {
+        for (id, _) in self.by_id.iter().filter(|(_, state)| state.is_automatic_hold()) {
+            self.unheard.begin(*id);
+            self.unheard.await_report(now, *id);
+        }
+    }
+
+    /// Ends the hold of an instance that has become MASTER.
+    pub(crate) fn record_takeover(&mut self, now: Instant, id: InstanceId) {
+        if let Some(hold) = self.get(id).filter(|entry| entry.state == AdminState::Hold).cloned() {
+            self.end_hold(id);
+            self.ended_holds.insert(id, (hold, now));
+        }
+    }
+
+    /// Restores the hold that a recent takeover has ended. Returns whether there was one.
+    pub(crate) fn resume_hold(&mut self, now: Instant, id: InstanceId) -> bool {
+        let Some((hold, ended_at)) = self.ended_holds.remove(&id) else { return false };
+        let is_recent = now.since(ended_at) < HOLD_RESUME_TIME;
+        if is_recent {
+            self.set(id, &AdminOverride { master_priority: None, ..hold });
+        }
+        is_recent
+    }
+
+    /// Clears [`AdminState::Hold`], if the instance has it.
     pub(crate) fn end_hold(&mut self, id: InstanceId) {
         if self.state(id) == AdminState::Hold {
             self.set(id, &AdminOverride::default());
         }
     }
 
-    /// Resets the administrative states whose time limit has passed, and returns the slots of their
-    /// instances.
+    /// Resets the administrative states and ends the abstentions whose time limit has passed, and returns the slots of
+    /// their instances.
     pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<Slot> {
-        let mut expired = Vec::new();
+        let mut expired = instances.slots_of(&self.unheard.expire(now));
         if self.first_expiry.is_none_or(|expiry| expiry > now) {
             return expired;
         }
@@ -109,6 +169,7 @@ impl AdminStates {
                     describe(*state)
                 );
                 self.by_id.remove(&id);
+                self.unheard.end(id);
                 expired.push(slot);
             }
         }
@@ -159,6 +220,10 @@ impl AdminStates {
             let transient = before.get(&id).filter(|state| !is_lasting(state));
             self.by_id
                 .extend(state.filter(|one| is_lasting(one)).or(transient).map(|state| (id, state.clone())));
+        }
+        for id in before.keys().filter(|id| !self.by_id.get(id).is_some_and(AdminOverride::is_automatic_hold))
+        {
+            self.unheard.end(*id);
         }
         self.has_changed = true;
         self.update_first_expiry(instances);

@@ -266,6 +266,7 @@ impl Commands {
             OperatorAction::SwitchOver { .. }
             | OperatorAction::ForceSwitchOver { .. }
             | OperatorAction::VerifiedHandover { .. }
+            | OperatorAction::Failover
                 if !is_master =>
             {
                 return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master(now)) };
@@ -295,6 +296,7 @@ impl Commands {
                 let state = if maintenance { AdminState::Maintenance } else { AdminState::Hold };
                 SwitchoverOptions { release, force: false, is_verified: true, is_urgent: false, state }
             }
+            OperatorAction::Failover => SwitchoverOptions::urgent(AdminState::Hold),
         };
         let started = Switchover::new(now, command, target.name.clone(), unit).away(unit, options, out);
         self.track(started).map_or(Progress::NoOutcome, Progress::Ended)
@@ -434,15 +436,19 @@ impl Commands {
     }
 }
 
-/// Whether `action` sets the administrative state of `unit`, even if only to the same one.
+/// Whether `action` sets the administrative state of `unit`, so that an earlier command can no longer be undone. A mere
+/// repetition of `maintenance on` does not count, because a playbook may repeat it during the drain.
 fn sets_admin_state(action: OperatorAction, unit: Unit<'_>) -> bool {
     match action {
+        OperatorAction::EnterMaintenance { force: true, .. } | OperatorAction::LeaveMaintenance => true,
         OperatorAction::EnterMaintenance { .. }
-        | OperatorAction::VerifiedHandover { maintenance: true, .. }
-        | OperatorAction::LeaveMaintenance => true,
+        | OperatorAction::VerifiedHandover { maintenance: true, .. } => {
+            unit.admin_state() != AdminState::Maintenance
+        }
         OperatorAction::SwitchOver { .. }
         | OperatorAction::ForceSwitchOver { .. }
-        | OperatorAction::VerifiedHandover { .. } => unit.is_master(),
+        | OperatorAction::VerifiedHandover { .. }
+        | OperatorAction::Failover => unit.is_master(),
         OperatorAction::Return => unit.admin_state() == AdminState::Hold,
         OperatorAction::Announce
         | OperatorAction::ConfirmFenced

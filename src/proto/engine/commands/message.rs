@@ -59,6 +59,9 @@ pub struct CommandInfo {
     /// When the command's effect expires on the monotonic clock, which setting the system time does not move.
     #[serde(default)]
     pub expires: Option<Instant>,
+    /// Whether `client_probe ... failover` has caused the switchover. `reason` then has the probe's error.
+    #[serde(default, rename = "automatic")]
+    pub is_automatic: bool,
 }
 
 impl CommandInfo {
@@ -133,6 +136,8 @@ pub enum OperatorAction {
         /// Enter maintenance mode.
         maintenance: bool,
     },
+    /// Move the VIPs to a peer at once and leave them there, because clients get no answer from this node.
+    Failover,
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
     /// Leave maintenance mode and take part in the election again.
@@ -140,7 +145,8 @@ pub enum OperatorAction {
     /// Run a `vrrpd service` subcommand on the named service.
     Service(ServiceAction),
     /// Give every instance the role and the administrative state that it had before the command with the same ID. A
-    /// former master takes its VIPs back at once, even with `nopreempt`.
+    /// former master takes its VIPs back at once, even with `nopreempt`. After [`Self::Failover`], it does so
+    /// whatever the priorities.
     Undo,
 }
 
@@ -323,6 +329,11 @@ pub struct AdminOverride {
 }
 
 impl AdminOverride {
+    /// Whether this is the hold after [`OperatorAction::Failover`].
+    pub fn is_automatic_hold(&self) -> bool {
+        self.state == AdminState::Hold && self.info.is_automatic
+    }
+
     /// Returns a copy of this operator override with its state replaced by `state`.
     pub(super) fn with(&self, state: AdminState) -> Self {
         Self { state, ..self.clone() }

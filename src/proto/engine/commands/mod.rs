@@ -7,6 +7,7 @@
 mod admin;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod commands;
+mod holds;
 mod message;
 mod peer_watch;
 mod reclaim;
@@ -14,12 +15,14 @@ mod service_move;
 mod services;
 mod switchover;
 mod undo_log;
+mod unheard;
 mod view;
 mod weights;
 mod yielding;
 
 pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
+pub(super) use holds::Holds;
 pub(super) use message::Clock;
 pub use message::{
     Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,

@@ -10,6 +10,8 @@ use crate::vrrp::SwitchoverRole;
 
 /// Time for the peer to receive this node's advert and remove the VIPs, before the command returns.
 const SETTLE_TIME: Duration = Duration::from_millis(250);
+/// The same time for a peer that this node does not outrank. A later advert of that peer would win the election.
+const OVERRULING_SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// The last stage of a switchover that is being undone.
 #[derive(Debug)]
@@ -37,10 +39,13 @@ impl Reclaim {
         unit: Unit<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
+        let overrules = unit.admin_override().is_automatic_hold() && !unit.outranks_master();
         out.push(unit.set_state(AdminOverride::default()));
-        out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming));
+        out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
         out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
-        Self { degraded, phase: Phase::Settling, until: now + SETTLE_TIME }
+
+        let settle_time = if overrules { OVERRULING_SETTLE_TIME } else { SETTLE_TIME };
+        Self { degraded, phase: Phase::Settling, until: now + settle_time }
     }
 
     pub(super) fn deadline(&self) -> Instant {

@@ -1,4 +1,4 @@
-//! One switchover: VIPs that move to a peer, or back, at an operator's command.
+//! One switchover: VIPs that move to a peer, or back, at an operator's command or because of a client probe.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,15 +11,19 @@ use super::message::{
 };
 use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
+use super::unheard::REPORT_VALIDITY;
 use super::view::{CommandEffect, CommandView, Unit};
 use super::weights::degraded_priorities;
 use super::yielding::YieldConditions;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{
-    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, Slot, State,
-    SwitchoverRole,
+    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, MovePurpose, Slot,
+    State, SwitchoverRole,
 };
+
+/// How much longer an automatic switchover waits for a successor, so that a poll can show one whose adverts are dropped.
+const POLL_TIME: Duration = Duration::from_secs(1);
 
 /// How a command moves the VIPs away from this node.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +38,13 @@ pub(super) struct SwitchoverOptions {
     pub(super) is_urgent: bool,
     /// The administrative state to set once the VIPs have moved.
     pub(super) state: AdminState,
+}
+
+impl SwitchoverOptions {
+    /// Returns the options for leaving a node that answers no client, for a peer that is known to be healthy.
+    pub(super) fn urgent(state: AdminState) -> Self {
+        Self { release: false, force: false, is_verified: true, is_urgent: true, state }
+    }
 }
 
 /// A switchover or maintenance command in progress for one instance or sync group.
@@ -126,13 +137,18 @@ impl Switchover {
             out.push(unit.set_state(self.final_state.clone()));
             return Err(TargetOutcome::InMaintenance(Adverts::Unknown));
         }
+        let purpose = match state {
+            AdminState::Maintenance => MovePurpose::Maintenance,
+            _ if self.final_state.is_automatic_hold() => MovePurpose::Failover,
+            _ => MovePurpose::Switchover,
+        };
         info!("({}) handing the VIPs over to another node", self.name);
         out.extend(unit.set_switchover_role(|instance| {
             let degraded = degraded_priorities(instance.settings());
             // A node that is degraded itself, such as after a service failure, could not keep the VIPs from that peer.
             let accepts_any = force || is_verified || !degraded.is_below(instance.election().priority());
             SwitchoverRole::Leaving {
-                is_maintenance: state == AdminState::Maintenance,
+                purpose,
                 is_release: release,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
             }
@@ -152,6 +168,10 @@ impl Switchover {
         } else if !takeovers.is_empty() {
             self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping
+        } else if purpose == MovePurpose::Failover && !unit.is_stalled(self.since) {
+            // Even without `fast_handover`: only the observer may be at fault, so the VIPs must not be on no node.
+            out.extend(unit.offer(self.since + POLL_TIME, self.final_state.clone()));
+            Stage::Offered
         } else if !release && unit.can_offer_vips(self.since) {
             out.extend(unit.offer(self.since, self.final_state.with(AdminState::Hold)));
             Stage::Offered
@@ -186,13 +206,7 @@ impl Switchover {
         prior: AdminOverride,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
-        let options = SwitchoverOptions {
-            release: false,
-            force: false,
-            is_verified: true,
-            is_urgent: true,
-            state: prior.state,
-        };
+        let options = SwitchoverOptions::urgent(prior.state);
         self.final_state = AdminOverride { master_priority: None, ..prior };
         self.away(unit, options, out)
     }
@@ -239,6 +253,7 @@ impl Switchover {
             }
             OperatorAction::Announce
             | OperatorAction::ConfirmFenced
+            | OperatorAction::Failover
             | OperatorAction::Service(_)
             | OperatorAction::Undo => false,
         }
@@ -320,6 +335,10 @@ impl Switchover {
             Stage::Offered if !unit.is_master() && !unit.follows_a_master() => {
                 self.stage = Stage::Released;
                 self.since = now;
+                if self.final_state.is_automatic_hold() {
+                    self.until = self.until.max(now + REPORT_VALIDITY);
+                    out.push(CommandEffect::AwaitReportedMaster(slots.clone()));
+                }
             }
             Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
                 self.stage = Stage::Services(ServiceMove::starting(now, unit));
@@ -406,6 +425,7 @@ impl Switchover {
             Stage::Offered if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Offer)),
             Stage::Offered => Some(handed_over(Duration::ZERO)),
             Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Release)),
+            Stage::Released if unit.has_reported_master() => Some(handed_over(Duration::ZERO)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
                 is_late.then(|| unit.not_master(now))

@@ -31,6 +31,8 @@ pub(in crate::engine) enum CommandEffect {
     SetSwitchoverRole(Slot, SwitchoverRole),
     /// Take the VIPs of the instances back from a peer. Must follow the `SetState` that restores their priority.
     Reclaim(Vec<Slot>),
+    /// Keep the instances out of the election until a poll can have shown the successor that they do not hear.
+    AwaitReportedMaster(Vec<Slot>),
     /// Announce the instance's VIPs again.
     Announce(Slot),
     /// Let other backups become MASTER before the instance does.
@@ -92,17 +94,34 @@ impl<'a> Unit<'a> {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
 
-    /// Like [`Self::hand_over`], for instances that keep their VIPs until a peer has them (`fast_handover`).
-    pub(super) fn offer(self, now: Instant, state: AdminOverride) -> [CommandEffect; 2] {
+    /// Like [`Self::hand_over`], for instances that keep their VIPs until a peer has them (`fast_handover`). The
+    /// wait for that peer counts from `start`.
+    pub(super) fn offer(self, start: Instant, state: AdminOverride) -> [CommandEffect; 2] {
         let elections = self.instances().map(Instance::election);
         let wait = elections
             .map(|election| fast_handover::time_to_successor(election).max(election.handover_time()))
             .max();
-        [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), now + wait.unwrap_or_default())]
+        [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), start + wait.unwrap_or_default())]
     }
 
     pub(super) fn can_offer_vips(self, now: Instant) -> bool {
         self.instances().all(|member| fast_handover::is_possible(member.election(), now))
+    }
+
+    pub(super) fn is_stalled(self, now: Instant) -> bool {
+        self.instances().any(|member| member.election().is_stalled(now))
+    }
+
+    /// Whether a poll shows a master whose adverts do not arrive.
+    pub(super) fn has_reported_master(self) -> bool {
+        self.ids().any(|id| self.view.admin.unheard().reported_master(id).is_some())
+    }
+
+    /// Whether every instance hears a master with a lower priority.
+    pub(super) fn outranks_master(self) -> bool {
+        self.instances()
+            .map(Instance::election)
+            .all(|election| election.master().is_some_and(|master| master.priority < election.priority()))
     }
 
     /// Returns when the current step of a `fast_handover` ends, if one is in progress.
@@ -131,7 +150,7 @@ impl<'a> Unit<'a> {
                         instance.election().active_master().filter(|peer| refuses.contains(peer.priority))?;
                     (master.address, master.priority)
                 }
-                SwitchoverRole::Idle | SwitchoverRole::Reclaiming => return None,
+                SwitchoverRole::Idle | SwitchoverRole::Reclaiming { .. } => return None,
             };
             Some(DegradedPeer { address, priority, floor: degraded_priorities(instance.settings()).floor() })
         })

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::Preemption;
-use vrrpd_model::text::Redacted;
+use vrrpd_model::text::{Redacted, quote};
 use vrrpd_model::units::Instant;
 
 use super::impairments::Impairment;
@@ -180,6 +180,9 @@ impl ProblemView<'_> {
         };
         let entries = members.iter().filter_map(|member| operator.admin().get(instances.id(*member)));
         let entry = entries.max_by_key(|entry| entry.state)?;
+        if entry.is_automatic_hold() {
+            return Some(self.automatic_hold(slot, members, &subject, &entry.info));
+        }
         let author = author(&entry.info);
         let (code, summary, failures) = match entry.state {
             AdminState::Maintenance => {
@@ -209,6 +212,29 @@ impl ProblemView<'_> {
             ));
         }
         Some(problem)
+    }
+
+    /// Returns the warning for the hold after an automatic switchover. Unlike a command's, it is a warning even if this
+    /// node would not preempt, because this node is known not to serve clients.
+    fn automatic_hold(&self, slot: Slot, members: &[Slot], subject: &str, info: &CommandInfo) -> Problem {
+        let mut cause = format!("{subject} has switched over by itself, because {}", info.reason);
+        if let Some(master) = self.engine.instances[slot].election().conditions().reported_master {
+            cause +=
+                &format!(". The adverts of {master} do not arrive, so this node stays out of the election");
+        }
+
+        let name = self.name(slot);
+        let argument = quote(name).unwrap_or("NAME".into());
+        let mut remedy = format!(
+            "Repair the service or the firewall on this node, and then run `vrrpd switchover --back {argument}` to end \
+             the hold."
+        );
+        if self.engine.instances[slot].settings().preemption == Preemption::Never {
+            remedy += " With `nopreempt`, the VIP then stays where it is.";
+        }
+        Problem::new(Code::SwitchoverHold, ObjectKind::Instance, name, self.time_of(info), cause)
+            .with_remedy(&remedy)
+            .affecting(self.names(members))
     }
 
     /// Whether an instance or sync group sees another master, but follows none.

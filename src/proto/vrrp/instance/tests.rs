@@ -55,6 +55,7 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
         faults: Vec::new(),
         defers_fault: false,
         abstains: false,
+        reported_master: None,
         has_services: false,
         awaited_master: None,
         waiting: false,

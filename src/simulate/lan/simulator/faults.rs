@@ -218,6 +218,13 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
+    /// Tells a host that a poll shows `master` as MASTER of `instance`.
+    pub fn report_master(&mut self, host: usize, instance: &str, master: IpAddr) -> Done {
+        self.begin_operation(host, &[HostState::Running])?;
+        self.dispatch(host, Cause::Command, Event::ReportedMaster { instance, master });
+        Ok(())
+    }
+
     /// Removes and returns the replies to finished operator commands, each with the ID of its command. A
     /// command gets no reply if the VRRP process died while executing it.
     pub fn take_replies(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {

@@ -121,6 +121,4 @@ fn without_port(host: &str) -> &str {
 }
 
 #[cfg(test)]
-mod certificate_tests;
-#[cfg(test)]
 mod tests;

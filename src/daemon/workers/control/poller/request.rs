@@ -55,10 +55,15 @@ fn describe(error: &io::Error) -> String {
     }
 }
 
-/// Returns the report of the node whose metrics listener is at `address`.
-pub(super) async fn request_report(address: SocketAddr) -> Result<NodeReport, RequestError> {
+/// Returns the report of the node whose metrics listener is at `address`. If this node `has_changed`, that one polls
+/// it before it replies.
+pub(super) async fn request_report(
+    address: SocketAddr,
+    has_changed: bool,
+) -> Result<NodeReport, RequestError> {
     let mut reply = Vec::new();
-    let result = timeout(TIMEOUT, exchange(address, &mut reply)).await;
+    let target = if has_changed { "/v1/node?changed=1" } else { "/v1/node" };
+    let result = timeout(TIMEOUT, exchange(address, target, &mut reply)).await;
     // A server with another protocol may also time out or reset the connection, but this reason is more helpful.
     if !reply.iter().zip(b"HTTP/").all(|(byte, expected)| byte == expected) {
         return Err(RequestError::WrongFormat("HTTP"));
@@ -72,10 +77,10 @@ pub(super) async fn request_report(address: SocketAddr) -> Result<NodeReport, Re
 }
 
 /// Sends the request and reads the reply into `reply`. With HTTP/1.0, that ends with the connection.
-async fn exchange(address: SocketAddr, reply: &mut Vec<u8>) -> io::Result<()> {
+async fn exchange(address: SocketAddr, target: &str, reply: &mut Vec<u8>) -> io::Result<()> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     let mut stream = socket.connect(address).await?;
-    stream.write_all(format!("GET /v1/node HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes()).await?;
+    stream.write_all(format!("GET {target} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes()).await?;
     stream.take(MAX_REPLY_LEN as u64 + 1).read_to_end(reply).await.map(drop)
 }
 

@@ -96,6 +96,7 @@ async fn repeat_on_request(service: &ControlService, finished: &RefCell<Vec<Sock
 }
 
 async fn poll_node(service: &ControlService, address: SocketAddr) {
-    let result = request_report(address).await.map_err(|error| error.to_string());
+    let has_changed = service.update(|cache| cache.nodes.take_announcement(address));
+    let result = request_report(address, has_changed).await.map_err(|error| error.to_string());
     service.update(|cache| cache.nodes.record(address, result));
 }

@@ -215,6 +215,12 @@ fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseR
     match instance.adverts(now) {
         _ if instance.is_master() => Err(PauseReason::HoldsVip),
         Adverts::From(address, _) => Ok(HeardMaster { address, adverts_received: instance.adverts_heard() }),
-        Adverts::Absent | Adverts::Unknown => Err(PauseReason::NoAdverts),
+        Adverts::Absent | Adverts::Unknown => match instance.election().conditions().reported_master {
+            // The reports stand in for the adverts, and are renewed more often than the probe runs.
+            Some(address) => {
+                Ok(HeardMaster { address, adverts_received: now.since(Instant::ZERO).as_secs() })
+            }
+            None => Err(PauseReason::NoAdverts),
+        },
     }
 }

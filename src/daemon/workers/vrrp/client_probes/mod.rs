@@ -1,6 +1,6 @@
 //! Requests the runs of client probes from the checker process, and keeps their results for the status.
 //!
-//! This only reads the engine's state, so a client probe cannot affect an election.
+//! This only reads the engine's state. With `failover`, the master's supervisor acts on the results.
 
 mod destinations;
 mod entry;
@@ -9,7 +9,7 @@ mod schedule;
 
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::VipIndex;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
@@ -123,6 +123,18 @@ impl ClientProbes {
         for id in std::mem::take(&mut self.with_new_master) {
             self.schedule.set(id, at);
             at = at + FIRST_RUN_SPACING;
+        }
+    }
+
+    /// Brings the next runs of the named instances forward.
+    pub(super) fn run_now(&mut self, now: Instant, engine: &Engine, names: &[String]) {
+        let names: FxHashSet<&String> = names.iter().collect();
+        let mut at = now;
+        for (id, instance) in engine.ids().zip(engine.instances()) {
+            if names.contains(&instance.settings().name) && self.schedule.remove(id) {
+                self.schedule.set(id, at);
+                at = at + FIRST_RUN_SPACING;
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 //! Tests of `http` and `https` probes against servers on the loopback interface.
 
+mod certificates;
+
 use std::fs;
 use std::time::Duration;
 

@@ -1,24 +1,25 @@
 //! With `nodes`, holds `switchover` and `maintenance` back until the other nodes have been polled, and their replies
 //! until the new master has reported the takeover. `maintenance off` is checked even without `nodes`, against what this
-//! node has observed itself.
+//! node has observed itself, and waits for this node's health checks.
 //!
 //! The control process polls. If it does not answer, a command continues as it would without `nodes`, except that
 //! `switchover --to` is refused.
 
 use std::collections::HashMap;
-use std::future::pending;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
-use vrrpd_control::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
-use vrrpd_control::{Conclusion, handed_over, named_peers};
 use vrrpd_model::config::Model;
+use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
-use super::socket::CommandId;
-use crate::daemon::supervisor::children::ControlProcess;
+use crate::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
+use crate::server::{Conclusion, enters_maintenance, handed_over, named_peers};
 
-/// Pause between the polls of an incomplete takeover.
+/// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
+pub const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long `maintenance off` waits for this node's health checks, as after a reboot.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause between the queries for an incomplete takeover or for failing checks.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a takeover may be incomplete while no node is working on it. Reports lag behind the adverts.
 const STUCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,32 +31,33 @@ const NOT_POLLED: &str =
     "The other nodes could not be polled, which --to needs; check `vrrpd nodes`. Nothing was changed.";
 
 /// The commands that are waiting for the other nodes' reports.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct PeerChecks {
     is_enabled: bool,
     /// How long the control process may wait for an advert before it polls for the end of a maintenance or hold.
     advert_timeout: Duration,
     checks: Vec<Check>,
     /// The node that `--to` names, for each such command in progress.
-    targets: HashMap<CommandId, String>,
+    targets: HashMap<u32, String>,
 }
 
-/// What the supervisor must do next for a command.
+/// What follows for a command.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum CheckResult {
     /// Send this query to the control process, and pass its answer to [`PeerChecks::record`].
-    Ask(CommandId, SwitchoverQuery),
+    Ask(u32, SwitchoverQuery),
     Execute(OperatorCommand),
     /// Reply with this message without executing the command.
-    Refuse(CommandId, String),
+    Refuse(u32, String),
     /// Reply with this message that `--to` names no node.
-    UnknownNode(CommandId, String),
+    UnknownNode(u32, String),
     /// Reply to a command that has been executed.
-    Conclude(CommandId, Conclusion),
+    Conclude(u32, Conclusion),
 }
 
+#[derive(Debug)]
 struct Check {
-    id: CommandId,
+    id: u32,
     stage: Stage,
     /// When to send the query or, once it has been sent, to stop waiting for the answer.
     due: Instant,
@@ -63,8 +65,10 @@ struct Check {
     answer: Option<SwitchoverAnswer>,
 }
 
+#[derive(Debug)]
 enum Stage {
-    Before(OperatorCommand),
+    /// The command was received at the given time.
+    Before(OperatorCommand, Instant),
     After {
         reply: OperatorReply,
         began: Instant,
@@ -87,74 +91,69 @@ impl PeerChecks {
 
     /// Holds a command back if it ends a maintenance or hold, or moves VIPs without `--force`. Otherwise returns its next
     /// step. `to` is the value of `--to`.
-    pub(super) fn before(&mut self, command: OperatorCommand, to: Option<String>) -> Option<Step> {
+    pub(super) fn before(
+        &mut self,
+        now: Instant,
+        command: OperatorCommand,
+        to: Option<String>,
+    ) -> Option<CheckResult> {
         if !self.is_enabled && to.is_some() {
-            return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
+            return Some(CheckResult::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
         let needs_reports = is_rejoin(command.action) || verified(command.action).is_some();
         let is_checked =
             command.action == OperatorAction::LeaveMaintenance || (self.is_enabled && needs_reports);
         if !is_checked {
-            return Some(Step::Execute(command));
+            return Some(CheckResult::Execute(command));
         }
         self.targets.extend(to.map(|node| (command.id, node)));
-        self.add(command.id, Stage::Before(command), Instant::now());
+        self.add(command.id, Stage::Before(command, now), now);
         None
     }
 
     /// Discards what is stored for a command that has been answered.
-    pub(super) fn finish(&mut self, id: CommandId) {
+    pub(super) fn finish(&mut self, id: u32) {
         self.targets.remove(&id);
     }
 
-    /// Holds the reply to a command back if it has moved VIPs or names a peer. Otherwise returns the conclusion.
-    pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Conclusion> {
+    /// Holds the reply to a command back if it has moved VIPs, names a peer, or has begun a maintenance, of which the
+    /// other nodes must know before this one reboots. Otherwise returns the conclusion.
+    pub(super) fn after(&mut self, now: Instant, id: u32, reply: OperatorReply) -> Option<Conclusion> {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
-        if !self.is_enabled || (progress.is_empty() && named_peers(&reply).is_empty()) {
+        let concerns_peers =
+            !progress.is_empty() || !named_peers(&reply).is_empty() || enters_maintenance(&reply);
+        if !self.is_enabled || !concerns_peers {
             return Some(Conclusion::unreported(reply));
         }
-        let now = Instant::now();
         self.add(id, Stage::After { reply, began: now, last_activity: now, progress }, now);
         None
     }
 
-    /// Records the control process's answer to [`Step::Ask`].
-    pub(super) fn record(&mut self, id: CommandId, answer: SwitchoverAnswer) {
+    /// Records the control process's answer to [`CheckResult::Ask`].
+    pub(super) fn record(&mut self, id: u32, answer: SwitchoverAnswer) {
         if let Some(check) = self.checks.iter_mut().find(|check| check.id == id && check.is_sent) {
             check.answer = Some(answer);
         }
     }
 
-    /// Waits until a command needs the supervisor. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Step {
-        loop {
-            if let Some(step) = self.step(Instant::now()) {
-                return step;
-            }
-            match self.deadline() {
-                Some(deadline) => sleep_until(deadline).await,
-                None => pending().await,
-            }
-        }
-    }
-
-    fn deadline(&self) -> Option<Instant> {
+    pub(super) fn deadline(&self) -> Option<Instant> {
         self.checks.iter().map(|check| check.due).min()
     }
 
-    fn step(&mut self, now: Instant) -> Option<Step> {
+    /// Returns what follows for the first command that is due.
+    pub(super) fn step(&mut self, now: Instant) -> Option<CheckResult> {
         while let Some(index) =
             self.checks.iter().position(|check| check.answer.is_some() || check.due <= now)
         {
             let check = &mut self.checks[index];
             if !check.is_sent {
                 check.is_sent = true;
-                check.due = now + ControlProcess::POLL_TIMEOUT;
+                check.due = now + POLL_TIMEOUT;
                 let query = check.stage.query(self.targets.get(&check.id).cloned());
                 if matches!(query, SwitchoverQuery::Rejoin { .. }) {
-                    check.due += self.advert_timeout;
+                    check.due = check.due + self.advert_timeout;
                 }
-                return Some(Step::Ask(check.id, query));
+                return Some(CheckResult::Ask(check.id, query));
             }
             let check = self.checks.remove(index);
             if let Some(step) = self.advance(now, check) {
@@ -164,25 +163,36 @@ impl PeerChecks {
         None
     }
 
-    fn add(&mut self, id: CommandId, stage: Stage, due: Instant) {
+    fn add(&mut self, id: u32, stage: Stage, due: Instant) {
         self.checks.push(Check { id, stage, due, is_sent: false, answer: None });
     }
 
     /// Acts on an answer or its timeout. Returns `None` if the nodes are to be polled again.
-    fn advance(&mut self, now: Instant, Check { id, stage, answer, .. }: Check) -> Option<Step> {
+    fn advance(&mut self, now: Instant, Check { id, stage, answer, .. }: Check) -> Option<CheckResult> {
         Some(match (stage, answer) {
-            (Stage::Before(_), Some(SwitchoverAnswer::Refused(message))) => Step::Refuse(id, message),
-            (Stage::Before(command), Some(SwitchoverAnswer::Verified)) => Step::Execute(OperatorCommand {
-                action: verified(command.action).unwrap_or(command.action),
-                ..command
-            }),
-            (Stage::Before(_), Some(SwitchoverAnswer::UnknownNode(message))) => {
-                Step::UnknownNode(id, message)
+            (Stage::Before(command, since), Some(SwitchoverAnswer::Unhealthy(_)))
+                if now.since(since) < HEALTH_TIMEOUT =>
+            {
+                self.add(id, Stage::Before(command, since), now + RETRY_INTERVAL);
+                return None;
             }
-            (Stage::Before(_), _) if self.targets.contains_key(&id) => {
-                Step::Refuse(id, NOT_POLLED.to_owned())
+            (
+                Stage::Before(..),
+                Some(SwitchoverAnswer::Refused(message) | SwitchoverAnswer::Unhealthy(message)),
+            ) => CheckResult::Refuse(id, message),
+            (Stage::Before(command, _), Some(SwitchoverAnswer::Verified)) => {
+                CheckResult::Execute(OperatorCommand {
+                    action: verified(command.action).unwrap_or(command.action),
+                    ..command
+                })
             }
-            (Stage::Before(command), _) => Step::Execute(command),
+            (Stage::Before(..), Some(SwitchoverAnswer::UnknownNode(message))) => {
+                CheckResult::UnknownNode(id, message)
+            }
+            (Stage::Before(..), _) if self.targets.contains_key(&id) => {
+                CheckResult::Refuse(id, NOT_POLLED.to_owned())
+            }
+            (Stage::Before(command, _), _) => CheckResult::Execute(command),
             (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
                 let (reported, peers) = match answer {
                     Some(SwitchoverAnswer::Progress { takeovers, peers, .. }) => (takeovers, peers),
@@ -199,7 +209,10 @@ impl PeerChecks {
                 }
                 let is_settled =
                     !progress.iter().any(|one| matches!(one, Progress::Waiting(_) | Progress::Stuck(_)));
-                if !is_settled && now - last_activity < STUCK_TIMEOUT && now - began < TAKEOVER_TIMEOUT {
+                if !is_settled
+                    && now.since(last_activity) < STUCK_TIMEOUT
+                    && now.since(began) < TAKEOVER_TIMEOUT
+                {
                     self.add(
                         id,
                         Stage::After { reply, began, last_activity, progress },
@@ -207,7 +220,7 @@ impl PeerChecks {
                     );
                     return None;
                 }
-                Step::Conclude(id, Conclusion::new(reply, progress, peers))
+                CheckResult::Conclude(id, Conclusion::new(reply, progress, peers))
             }
         })
     }
@@ -216,10 +229,11 @@ impl PeerChecks {
 impl Stage {
     fn query(&self, to: Option<String>) -> SwitchoverQuery {
         match self {
-            Self::Before(OperatorCommand { names, action, .. }) if is_rejoin(*action) => {
-                SwitchoverQuery::Rejoin { names: names.clone() }
+            Self::Before(OperatorCommand { names, action, .. }, _) if is_rejoin(*action) => {
+                let needs_health = *action == OperatorAction::LeaveMaintenance;
+                SwitchoverQuery::Rejoin { names: names.clone(), needs_health }
             }
-            Self::Before(OperatorCommand { names, action, .. }) => {
+            Self::Before(OperatorCommand { names, action, .. }, _) => {
                 let release =
                     matches!(verified(*action), Some(OperatorAction::VerifiedHandover { release: true, .. }));
                 SwitchoverQuery::Before { names: names.clone(), to, release }
@@ -253,12 +267,12 @@ fn verified(action: OperatorAction) -> Option<OperatorAction> {
 mod tests {
     use std::sync::Arc;
 
-    use vrrpd_control::Outcome;
     use vrrpd_model::config::VrrpInstance;
     use vrrpd_model::units::{AdvertInterval, Centiseconds, Vrid};
     use vrrpd_proto::engine::{Failback, TargetOutcome};
 
     use super::*;
+    use crate::api::Outcome;
 
     fn enabled() -> PeerChecks {
         PeerChecks { is_enabled: true, ..PeerChecks::default() }
@@ -276,13 +290,13 @@ mod tests {
         }
     }
 
-    fn has_failed_for_the_reason(step: &Step) -> bool {
-        let Step::Conclude(1, conclusion) = step else { return false };
+    fn has_failed_for_the_reason(step: &CheckResult) -> bool {
+        let CheckResult::Conclude(1, conclusion) = step else { return false };
         matches!(conclusion.outcome(), Outcome::Failed(text) if text.contains("the reason"))
     }
 
     /// Advances `now` until there is a step.
-    fn next(checks: &mut PeerChecks, now: &mut Instant) -> Step {
+    fn next(checks: &mut PeerChecks, now: &mut Instant) -> CheckResult {
         loop {
             match checks.step(*now) {
                 Some(step) => return step,
@@ -294,12 +308,16 @@ mod tests {
     #[test]
     fn a_command_is_executed_unchanged_if_the_control_process_does_not_answer() {
         let switchover = || command(OperatorAction::SwitchOver { release: false });
-        assert!(PeerChecks::default().before(switchover(), None).is_some());
-        let (mut checks, mut now) = (enabled(), Instant::now());
-        assert!(checks.before(command(OperatorAction::ForceSwitchOver { release: false }), None).is_some());
-        assert!(checks.before(switchover(), None).is_none());
-        assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, SwitchoverQuery::Before { .. })));
-        assert_eq!(next(&mut checks, &mut now), Step::Execute(switchover()));
+        assert!(PeerChecks::default().before(Instant::ZERO, switchover(), None).is_some());
+        let (mut checks, mut now) = (enabled(), Instant::ZERO);
+        assert!(
+            checks
+                .before(Instant::ZERO, command(OperatorAction::ForceSwitchOver { release: false }), None)
+                .is_some()
+        );
+        assert!(checks.before(Instant::ZERO, switchover(), None).is_none());
+        assert!(matches!(next(&mut checks, &mut now), CheckResult::Ask(1, SwitchoverQuery::Before { .. })));
+        assert_eq!(next(&mut checks, &mut now), CheckResult::Execute(switchover()));
         assert!(!checks.is_busy());
     }
 
@@ -307,15 +325,39 @@ mod tests {
     fn a_maintenance_ends_unless_the_control_process_refuses() {
         let (leave, back) = (OperatorAction::LeaveMaintenance, OperatorAction::Return);
         for (action, answer, expected) in [
-            (leave, SwitchoverAnswer::Unverified, Step::Execute(command(leave))),
-            (leave, SwitchoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
-            (back, SwitchoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+            (leave, SwitchoverAnswer::Unverified, CheckResult::Execute(command(leave))),
+            (leave, SwitchoverAnswer::Refused(String::new()), CheckResult::Refuse(1, String::new())),
+            (back, SwitchoverAnswer::Refused(String::new()), CheckResult::Refuse(1, String::new())),
         ] {
-            let (mut checks, mut now) = (enabled(), Instant::now());
-            assert_eq!(checks.before(command(action), None), None);
-            assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, SwitchoverQuery::Rejoin { .. })));
+            let (mut checks, mut now) = (enabled(), Instant::ZERO);
+            assert_eq!(checks.before(Instant::ZERO, command(action), None), None);
+            assert!(matches!(
+                next(&mut checks, &mut now),
+                CheckResult::Ask(1, SwitchoverQuery::Rejoin { .. })
+            ));
             checks.record(1, answer);
             assert_eq!(next(&mut checks, &mut now), expected);
+        }
+    }
+
+    #[test]
+    fn the_end_of_a_maintenance_waits_thirty_seconds_for_the_checks() {
+        let leave = || command(OperatorAction::LeaveMaintenance);
+        for (recovery, end, expected) in
+            [(10, 10, CheckResult::Execute(leave())), (40, 30, CheckResult::Refuse(1, String::new()))]
+        {
+            let (mut checks, mut now) = (enabled(), Instant::ZERO);
+            assert_eq!(checks.before(Instant::ZERO, leave(), None), None);
+            let last = loop {
+                match next(&mut checks, &mut now) {
+                    CheckResult::Ask(id, _) if now.since(Instant::ZERO).as_secs() < recovery => {
+                        checks.record(id, SwitchoverAnswer::Unhealthy(String::new()))
+                    }
+                    CheckResult::Ask(id, _) => checks.record(id, SwitchoverAnswer::Unverified),
+                    step => break step,
+                }
+            };
+            assert_eq!((last, now.since(Instant::ZERO).as_secs()), (expected, end));
         }
     }
 
@@ -328,22 +370,26 @@ mod tests {
         let mut checks = PeerChecks::default();
         checks.configure(&model);
 
-        assert_eq!(checks.before(command(OperatorAction::LeaveMaintenance), None), None);
-        let mut now = Instant::now();
-        assert!(matches!(next(&mut checks, &mut now), Step::Ask(..)));
-        assert_eq!(checks.step(now + interval.duration() + ControlProcess::POLL_TIMEOUT), None);
+        assert_eq!(checks.before(Instant::ZERO, command(OperatorAction::LeaveMaintenance), None), None);
+        let mut now = Instant::ZERO;
+        assert!(matches!(next(&mut checks, &mut now), CheckResult::Ask(..)));
+        assert_eq!(checks.step(now + interval.duration() + POLL_TIMEOUT), None);
     }
 
     #[test]
     fn a_switchover_to_a_named_node_is_never_executed_unverified() {
         let begin = |checks: &mut PeerChecks| {
-            checks.before(command(OperatorAction::SwitchOver { release: false }), Some("lb2".to_owned()))
+            checks.before(
+                Instant::ZERO,
+                command(OperatorAction::SwitchOver { release: false }),
+                Some("lb2".to_owned()),
+            )
         };
-        assert_eq!(begin(&mut PeerChecks::default()), Some(Step::Refuse(1, NEEDS_NODES.to_owned())));
-        let (mut checks, mut now) = (enabled(), Instant::now());
+        assert_eq!(begin(&mut PeerChecks::default()), Some(CheckResult::Refuse(1, NEEDS_NODES.to_owned())));
+        let (mut checks, mut now) = (enabled(), Instant::ZERO);
         assert_eq!(begin(&mut checks), None);
-        assert!(matches!(next(&mut checks, &mut now), Step::Ask(..)));
-        assert_eq!(next(&mut checks, &mut now), Step::Refuse(1, NOT_POLLED.to_owned()));
+        assert!(matches!(next(&mut checks, &mut now), CheckResult::Ask(..)));
+        assert_eq!(next(&mut checks, &mut now), CheckResult::Refuse(1, NOT_POLLED.to_owned()));
     }
 
     #[test]
@@ -354,29 +400,34 @@ mod tests {
         {
             let mut checks = enabled();
             let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
-            assert_eq!(checks.after(1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
+            assert_eq!(
+                checks.after(Instant::ZERO, 1, OperatorReply::Ended(vec![("web".into(), moved)])),
+                None
+            );
             let began = checks.deadline().unwrap();
             let mut now = began;
             let last = loop {
                 match next(&mut checks, &mut now) {
-                    Step::Ask(id, _) => checks.record(id, answer(progress.clone())),
+                    CheckResult::Ask(id, _) => checks.record(id, answer(progress.clone())),
                     step => break step,
                 }
             };
             assert!(has_failed_for_the_reason(&last), "{last:?}");
-            assert_eq!(now - began, limit);
+            assert_eq!(now.since(began), limit);
         }
     }
 
     #[test]
     fn an_incomplete_takeover_fails_even_if_the_later_polls_are_lost() {
-        let (mut checks, mut now) = (enabled(), Instant::now());
+        let (mut checks, mut now) = (enabled(), Instant::ZERO);
         let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
-        assert_eq!(checks.after(1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
+        assert_eq!(checks.after(Instant::ZERO, 1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
         let mut first = Some(Progress::Stuck("the reason".to_owned()));
         let last = loop {
             match next(&mut checks, &mut now) {
-                Step::Ask(id, _) => checks.record(id, answer(first.take().unwrap_or(Progress::Unknown))),
+                CheckResult::Ask(id, _) => {
+                    checks.record(id, answer(first.take().unwrap_or(Progress::Unknown)))
+                }
                 step => break step,
             }
         };

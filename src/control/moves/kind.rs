@@ -1,16 +1,18 @@
-//! The commands whose moves are verified.
+//! The kinds of move that are verified.
 
 use crate::api::ControlCommand;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MoveCommand {
+pub enum MoveKind {
     Switchover,
     MaintenanceOn,
     SwitchoverBack,
     MaintenanceOff,
+    /// The automatic switchover of `client_probe ... failover`.
+    Failover,
 }
 
-impl MoveCommand {
+impl MoveKind {
     /// Returns `None` unless `command` asks for a verification, which `force` overrides.
     pub fn of(command: &ControlCommand) -> Option<Self> {
         match *command {
@@ -24,8 +26,8 @@ impl MoveCommand {
         }
     }
 
-    /// Whether the command moves the VIPs to another node, instead of back to this one.
-    pub fn moves_away(self) -> bool {
-        matches!(self, Self::Switchover | Self::MaintenanceOn)
+    /// Whether the VIPs move to another node, instead of back to this one.
+    pub(super) fn moves_away(self) -> bool {
+        matches!(self, Self::Switchover | Self::MaintenanceOn | Self::Failover)
     }
 }

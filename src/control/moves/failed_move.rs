@@ -1,0 +1,259 @@
+//! Decides whether a move that no client probe has verified may be undone, and describes the result.
+
+use vrrpd_model::text::quote;
+use vrrpd_proto::track::FailureKind;
+use vrrpd_proto::vrrp::AdminState;
+
+use super::kind::MoveKind;
+use super::watched_unit::{Direction, Status, WatchedUnit};
+use crate::api::{MoveState, Outcome};
+use crate::nodes::{Evidence, Role, UnitObservation, probe_remedy};
+
+/// A move after which some VIP is not verified, although a probe runs.
+#[derive(Debug)]
+pub(super) struct FailedMove {
+    kind: MoveKind,
+    /// The message for the move itself.
+    move_text: String,
+    /// All units that have moved, including those that are served.
+    units: Vec<WatchedUnit>,
+}
+
+/// A node that has not answered a client probe as MASTER.
+#[derive(Debug)]
+pub(super) struct UnansweredMaster<'a> {
+    pub(super) unit: &'a WatchedUnit,
+    pub(super) holder: &'a str,
+    pub(super) observer: &'a str,
+    pub(super) error: &'a str,
+    pub(super) kind: FailureKind,
+}
+
+impl FailedMove {
+    pub(super) fn new(kind: MoveKind, move_text: String, units: Vec<WatchedUnit>) -> Self {
+        Self { kind, move_text, units }
+    }
+
+    pub(super) fn units(&self) -> &[WatchedUnit] {
+        &self.units
+    }
+
+    /// Describes the first failure, for the log.
+    pub(super) fn summary(&self) -> String {
+        self.failures().into_iter().next().unwrap_or_default()
+    }
+
+    /// Returns the first failed probe of each unit whose new master is known.
+    pub(super) fn unanswered_masters(&self) -> Vec<UnansweredMaster<'_>> {
+        let mut found = Vec::new();
+        for unit in self.units.iter().filter(|unit| unit.status() == Status::Unanswered) {
+            let Some(holder) = &unit.latest().holder else { continue };
+            for evidence in unit.latest().evidence() {
+                if let Evidence::Unanswered { observer, error, kind } = evidence {
+                    found.push(UnansweredMaster { unit, holder, observer, error, kind: *kind });
+                    break;
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns why the state before the move is not known to be good, or cannot be restored. One obstacle keeps all
+    /// units where they are.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        self.units.iter().find_map(|unit| self.obstacle_for(unit))
+    }
+
+    fn obstacle_for(&self, unit: &WatchedUnit) -> Option<String> {
+        let (name, latest) = (unit.name(), unit.latest());
+        let was_held_back = unit.before().admin != AdminState::Ordinary;
+        if unit.direction() == Direction::Unchanged || unit.direction() == Direction::Back && !was_held_back {
+            return Some(format!("an earlier command has moved {name}"));
+        }
+        if !matches!(unit.status(), Status::Passed | Status::Unanswered) {
+            return Some(format!("{name} is not where it was moved to"));
+        }
+
+        let failing_here = format!("a check or another tracked object of {name} is failing on this node");
+        if unit.direction() == Direction::Away && latest.role != Role::Backup {
+            Some(failing_here)
+        } else if latest.has_no_master {
+            // Any master is better than none.
+            None
+        } else if self.kind == MoveKind::Failover {
+            // The peer would preempt a node whose priority has fallen since, and move the VIPs a third time.
+            (unit.before().is_healthy && !latest.is_healthy)
+                .then_some(failing_here)
+                .or_else(|| self.own_error())
+        } else if unit.acts_on_master() {
+            Some(format!("a notify script, FIFO or service acts when {name} becomes MASTER"))
+        } else if let Some(instance) = unverified_before(unit) {
+            Some(format!("no client probe was known to succeed for {instance} before the command"))
+        } else if unit.direction() == Direction::Back {
+            let previous = unit.before().holder.as_deref().unwrap_or("the previous master");
+            let takes_over = latest.successor.is_some() && latest.successor == unit.before().holder;
+            (!takes_over)
+                .then(|| format!("{previous} is not known to be healthy and next in the election of {name}"))
+        } else if !latest.is_healthy {
+            Some(failing_here)
+        } else {
+            let holder = latest.holder.as_deref().unwrap_or("the new master");
+            (latest.outranks_holder == Some(false))
+                .then(|| format!("this node does not have a higher priority for {name} than {holder}"))
+        }
+    }
+
+    /// Describes a failure that shows nothing about the new master, because the probe could not even be sent.
+    fn own_error(&self) -> Option<String> {
+        let master =
+            self.unanswered_masters().into_iter().find(|master| master.kind == FailureKind::Local)?;
+        Some(format!("the error is on {}", master.observer))
+    }
+
+    /// Returns the outcome of a move that stays in effect because of `obstacle`.
+    pub(super) fn kept(&self, obstacle: &str) -> Outcome {
+        let mut lines = vec![self.move_text.clone()];
+        lines.extend(self.failures());
+        let steps: Vec<String> = self.units.iter().filter_map(|unit| self.manual_undo(unit)).collect();
+        if !steps.is_empty() {
+            lines.push(format!("The move was not undone, because {obstacle}."));
+        }
+        lines.extend(steps);
+        lines.extend(self.remedy());
+        Outcome::Moved { state: MoveState::Failed, message: lines.join("\n") }
+    }
+
+    /// Returns the outcome after an attempt to undo the move. `observed` is the state after that attempt, if it is
+    /// known, and `error` is the message of an attempt that has failed.
+    pub(super) fn undone(&self, observed: Option<&[UnitObservation]>, error: Option<&str>) -> Outcome {
+        let subject =
+            if self.kind == MoveKind::Failover { "The automatic switchover" } else { "The command" };
+        let mut lines = self.failures();
+        lines.push(match error {
+            None => format!("{subject} was undone."),
+            Some(error) => format!("{subject} could not be undone. {}.", error.trim_end_matches('.')),
+        });
+        for unit in &self.units {
+            let current = observed.and_then(|units| units.iter().find(|one| one.name == unit.name()));
+            lines.push(match current {
+                Some(current) => format!("{}: {}", unit.name(), describe_state(current)),
+                None if error.is_none() => format!("{}: {}", unit.name(), describe_state(unit.before())),
+                None => format!("{}: before the attempt, {}", unit.name(), describe_state(unit.latest())),
+            });
+        }
+        lines.extend(self.remedy());
+
+        let state = if error.is_none() { MoveState::Undone } else { MoveState::Failed };
+        Outcome::Moved { state, message: lines.join("\n") }
+    }
+
+    fn failures(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for unit in &self.units {
+            let (name, state) = (unit.name(), describe_state(unit.latest()));
+            match unit.status() {
+                Status::Unanswered => lines.extend(unanswered_instances(unit)),
+                Status::NotMoved => lines.push(format!(
+                    "{name}: this node has not taken over, and {state}; `vrrpd why {}` shows the cause",
+                    argument(name)
+                )),
+                Status::Lost => lines.push(format!("{name} has moved again before it was verified: {state}")),
+                Status::Open | Status::Dropped | Status::Passed => {}
+            }
+        }
+        lines
+    }
+
+    /// Returns the commands that move `unit` back, unless it is no longer where this command has moved it.
+    ///
+    /// Without `--release`, a switchover would wait for a `preempt_delay`, or in vain for a node with `nopreempt`.
+    fn manual_undo(&self, unit: &WatchedUnit) -> Option<String> {
+        if !matches!(unit.status(), Status::Passed | Status::Unanswered) {
+            return None;
+        }
+        let (name, latest) = (argument(unit.name()), unit.latest());
+        let preempts = latest.preempts_at_once && latest.outranks_holder != Some(false);
+        let release = format!("`vrrpd switchover --release {name}`");
+        let on_holder = format!("{release} on {}", latest.holder.as_deref().unwrap_or("the new master"));
+
+        let steps = match (latest.role.is_master(), latest.admin) {
+            (true, _) if unit.before().admin == AdminState::Maintenance => {
+                format!("`vrrpd maintenance on --release {name}` on this node")
+            }
+            (true, _) => format!("{release} on this node"),
+            (false, AdminState::Maintenance) if preempts || latest.has_no_master => {
+                format!("`vrrpd maintenance off {name}` on this node")
+            }
+            (false, AdminState::Maintenance) => {
+                format!("`vrrpd maintenance off {name}` on this node, and then {on_holder}")
+            }
+            (false, AdminState::Hold) if preempts => format!("`vrrpd switchover --back {name}` on this node"),
+            (false, AdminState::Hold) => on_holder,
+            // No command on this node is in effect.
+            (false, AdminState::Ordinary | AdminState::Yielding) => return None,
+        };
+        Some(format!("To undo the move of {}, run {steps}.", unit.name()))
+    }
+
+    /// Returns the remedy for the first probe that has failed.
+    fn remedy(&self) -> Option<String> {
+        let masters = self.unanswered_masters();
+        masters.first().map(|master| probe_remedy(master.kind, master.holder, master.observer))
+    }
+}
+
+/// Returns an instance that a node probes, and that was not verified before the move.
+pub(super) fn unverified_before(unit: &WatchedUnit) -> Option<&str> {
+    let is_probed = |evidence: &Evidence| !matches!(evidence, Evidence::NoObserver(_) | Evidence::Awaited(_));
+    for (before, (name, evidence)) in unit.before().instances.iter().zip(unit.evidence()) {
+        if !before.is_verified && (is_probed(&before.evidence) || is_probed(evidence)) {
+            return Some(name);
+        }
+    }
+    None
+}
+
+fn unanswered_instances(unit: &WatchedUnit) -> Vec<String> {
+    let Some(holder) = &unit.latest().holder else {
+        let has_moved = unit.direction() != Direction::Unchanged;
+        let state = if has_moved {
+            "the new master has stopped advertising"
+        } else {
+            "no node is known to be MASTER"
+        };
+        return vec![format!("{}: {state}", unit.name())];
+    };
+
+    let role = if unit.direction() == Direction::Unchanged { "is MASTER" } else { "took over" };
+    let mut lines = Vec::new();
+    for (name, evidence) in unit.evidence() {
+        match evidence {
+            Evidence::Answered { .. } | Evidence::Awaited(_) | Evidence::NoObserver(_) => {}
+            Evidence::Unanswered { observer, error, .. } => lines.push(format!(
+                "{name}: {holder} {role}, but the client probe from {observer} fails: {error}"
+            )),
+            Evidence::Pending => {
+                lines.push(format!("{name}: {holder} {role}, but no client probe has succeeded since"))
+            }
+        }
+    }
+    lines
+}
+
+/// Returns a clause that names the master, and this node's maintenance or hold.
+fn describe_state(unit: &UnitObservation) -> String {
+    let master = match &unit.holder {
+        Some(holder) if unit.role.is_master() => format!("this node ({holder}) is MASTER"),
+        Some(holder) => format!("{holder} is MASTER"),
+        None => "no node is known to be MASTER".to_owned(),
+    };
+    match unit.admin {
+        AdminState::Maintenance => format!("{master}, and this node is in maintenance"),
+        AdminState::Hold => format!("{master}, and this node does not preempt after its switchover"),
+        AdminState::Ordinary | AdminState::Yielding => master,
+    }
+}
+
+fn argument(name: &str) -> String {
+    quote(name).as_deref().unwrap_or("NAME").to_owned()
+}

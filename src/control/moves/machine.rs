@@ -1,0 +1,340 @@
+//! Passes commands, replies and observations to the moves that they concern, and collects the resulting steps.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{info, warn};
+use vrrpd_model::config::Model;
+use vrrpd_model::text::visible;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply};
+use vrrpd_proto::health::Problem;
+
+use super::active_move::{ActiveMove, Context, OBSERVATION_INTERVAL};
+use super::kind::MoveKind;
+use super::layout::Layout;
+use super::observations::Observations;
+use super::peer_checks::{CheckResult, PeerChecks};
+use super::records::{MoveRecords, MoveStatus};
+use super::step::{MoveRequest, Step};
+use crate::api::{Outcome, RefusalReason};
+use crate::nodes::{Outage, SwitchoverAnswer, UnitObservation};
+use crate::server::{Conclusion, outcome_of};
+
+/// How often units with `failover` are observed. A master then knows of a failing probe within a second.
+const FAILOVER_INTERVAL: Duration = Duration::from_millis(800);
+/// How often units are observed only because a warning about a failed move may end.
+const WARNING_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The moves of one node.
+#[derive(Debug, Default)]
+pub struct Moves {
+    layout: Layout,
+    /// The commands that wait for the result of an earlier, equal one.
+    queued: Vec<MoveRequest>,
+    peer_checks: PeerChecks,
+    moves: Vec<ActiveMove>,
+    records: MoveRecords,
+    observations: Observations,
+    /// The ID of the last automatic switchover. These count down from the highest, and those of commands up from 1.
+    last_automatic_id: u32,
+    published: Vec<MoveStatus>,
+    /// Whether the statuses may differ from `published`.
+    has_changed: bool,
+    steps: VecDeque<Step>,
+}
+
+impl Moves {
+    /// Creates the state machine, with the `records` from before an upgrade. [`Self::configure`] must follow.
+    pub fn new(records: MoveRecords) -> Self {
+        Self { records, ..Self::default() }
+    }
+
+    pub fn configure(&mut self, model: &Model) {
+        self.layout = Layout::of(model);
+        self.peer_checks.configure(model);
+        self.records.configure(&self.layout);
+        self.has_changed = true;
+    }
+
+    /// Returns what an upgrade must hand over.
+    pub fn records(&self) -> &MoveRecords {
+        &self.records
+    }
+
+    /// Returns the content of the last [`Step::Publish`], for a new control process.
+    pub fn published(&self) -> &[MoveStatus] {
+        &self.published
+    }
+
+    pub fn problems(&self) -> Vec<Problem> {
+        self.records.problems(&self.layout)
+    }
+
+    /// Whether a move is in progress that an upgrade would interrupt.
+    pub fn is_busy(&self) -> bool {
+        self.peer_checks.is_busy()
+            || !self.queued.is_empty()
+            || self.moves.iter().any(|one| !one.is_finished() && !one.awaits_drain())
+            || !self.steps.is_empty()
+    }
+
+    /// Takes an operator command. A [`Step::Refuse`] or [`Step::Reply`] with its ID follows.
+    pub fn begin(&mut self, now: Instant, request: MoveRequest) {
+        if self.must_wait(&request) {
+            return self.queued.push(request);
+        }
+
+        let MoveRequest { command, kind, to, is_forced } = request;
+        if moves_vips(command.action) {
+            for unit in self.layout.select(&command.names) {
+                self.records.clear_result(&unit);
+            }
+            self.has_changed = true;
+        }
+        // Only other nodes can probe the VIPs that return to this one.
+        if let Some(kind) = kind.filter(|kind| kind.moves_away() || self.layout.has_nodes()) {
+            let (moves, cx) = self.moves_and_context(now);
+            moves.push(ActiveMove::new(kind, &command, &cx));
+        }
+
+        let result = if is_forced {
+            Some(CheckResult::Execute(command))
+        } else {
+            self.peer_checks.before(now, command, to)
+        };
+        if let Some(result) = result {
+            self.apply_check(now, result);
+        }
+    }
+
+    fn must_wait(&self, request: &MoveRequest) -> bool {
+        let Some(kind) = request.kind else { return false };
+        let units = self.layout.select(&request.command.names);
+        self.moves.iter().any(|one| one.delays(kind, &units))
+    }
+
+    /// Records the answer to a [`Step::Ask`].
+    pub fn record_answer(&mut self, id: u32, answer: SwitchoverAnswer) {
+        self.peer_checks.record(id, answer);
+    }
+
+    /// Records the VRRP process's reply to a [`Step::Execute`].
+    pub fn record_reply(&mut self, now: Instant, id: u32, reply: OperatorReply) {
+        self.has_changed = true;
+        if let Some(active) = find(&mut self.moves, id) {
+            if active.is_undoing() {
+                return active.record_undo(now, outcome_of(&reply));
+            }
+            active.record_end(now);
+            // The verification shows whether the new master is complete, and clients must not wait for a silent node.
+            if active.is_automatic() {
+                return self.conclude(now, id, Conclusion::unreported(reply));
+            }
+        }
+        if let Some(conclusion) = self.peer_checks.after(now, id, reply) {
+            self.conclude(now, id, conclusion);
+        }
+    }
+
+    /// Records that a [`Step::Execute`] could not be begun or completed.
+    pub fn record_error(&mut self, now: Instant, id: u32, error: Outcome) {
+        let (moves, mut cx) = self.moves_and_context(now);
+        match find(moves, id) {
+            Some(active) if active.is_undoing() => active.record_undo(now, error),
+            Some(active) if active.is_automatic() => active.fail(error, &mut cx),
+            _ => self.refuse(id, error),
+        }
+    }
+
+    /// Records the answer to a [`Step::Observe`], which is `None` if the state is unknown.
+    pub fn record_observation(&mut self, now: Instant, number: u32, observed: Option<&[UnitObservation]>) {
+        if let Some(at) = self.observations.take_answered(number) {
+            self.apply_observation(now, at, observed);
+        }
+    }
+
+    /// Returns when to call [`Self::next_step`] again, after it has returned `None`.
+    pub fn deadline(&self) -> Option<Instant> {
+        let observation = self.observations.timeout().or_else(|| self.next_observation());
+        Instant::earliest(&[self.peer_checks.deadline(), observation])
+    }
+
+    /// Returns what the supervisor must do now. Call it after every other method, until it returns `None`.
+    pub fn next_step(&mut self, now: Instant) -> Option<Step> {
+        if let Some(at) = self.observations.take_overdue(now) {
+            self.apply_observation(now, at, None);
+        }
+        self.moves.retain(|one| !one.is_finished());
+        for request in std::mem::take(&mut self.queued) {
+            self.begin(now, request);
+        }
+        while let Some(result) = self.peer_checks.step(now) {
+            self.apply_check(now, result);
+        }
+
+        // First, so that no node and no command sees the effect of a step without its status.
+        self.publish().or_else(|| self.steps.pop_front()).or_else(|| self.request_observation(now))
+    }
+
+    fn apply_check(&mut self, now: Instant, result: CheckResult) {
+        match result {
+            CheckResult::Ask(id, query) => self.steps.push_back(Step::Ask(id, query)),
+            CheckResult::Execute(command) => {
+                let (moves, mut cx) = self.moves_and_context(now);
+                match find(moves, command.id) {
+                    Some(active) => active.begin(command, &mut cx),
+                    None => cx.steps.push_back(Step::Execute(command)),
+                }
+            }
+            CheckResult::Refuse(id, message) => {
+                info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
+                self.refuse(id, Outcome::Failed(message));
+            }
+            CheckResult::UnknownNode(id, message) => {
+                self.refuse(id, Outcome::refused(RefusalReason::UnknownName, message))
+            }
+            CheckResult::Conclude(id, conclusion) => self.conclude(now, id, conclusion),
+        }
+    }
+
+    fn refuse(&mut self, id: u32, outcome: Outcome) {
+        self.peer_checks.finish(id);
+        self.moves.retain(|one| one.id() != id);
+        self.steps.push_back(Step::Refuse(id, outcome));
+    }
+
+    fn conclude(&mut self, now: Instant, id: u32, conclusion: Conclusion) {
+        self.peer_checks.finish(id);
+        let (moves, mut cx) = self.moves_and_context(now);
+        match find(moves, id) {
+            Some(active) => active.conclude(conclusion, &mut cx),
+            None => cx.steps.push_back(Step::Reply(id, conclusion.unverified_outcome())),
+        }
+    }
+
+    fn apply_observation(&mut self, now: Instant, at: Instant, observed: Option<&[UnitObservation]>) {
+        let (moves, mut cx) = self.moves_and_context(now);
+        for active in moves {
+            active.observe(at, observed, &mut cx);
+        }
+        for unit in observed.unwrap_or_default() {
+            self.records.observe(unit);
+            self.review_failover(now, unit);
+        }
+    }
+
+    fn review_failover(&mut self, now: Instant, unit: &UnitObservation) {
+        let Some(observed) =
+            unit.failover.as_ref().filter(|_| self.layout.with_failover().contains(&unit.name))
+        else {
+            return;
+        };
+        let Some(instance) = self.layout.members(&unit.name).first().cloned() else { return };
+        if let Some(master) = observed.reported_master {
+            self.steps.push_back(Step::ReportMaster(instance.clone(), master));
+        }
+
+        let is_moving = self.moves.iter().any(|one| one.units().contains(&unit.name));
+        if let Some(outage) = self.records.failover(&unit.name).observe(now, &unit.name, observed, is_moving)
+        {
+            self.fail_over(now, instance, unit, &outage);
+        }
+    }
+
+    /// Begins the automatic switchover of `unit`, of which `instance` is a member.
+    fn fail_over(&mut self, now: Instant, instance: String, unit: &UnitObservation, outage: &Outage) {
+        let reason = format!("the client probe from {} failed: {}", outage.observer, outage.error);
+        warn!("({}) switching over, because {reason}", unit.name);
+
+        self.last_automatic_id = self.last_automatic_id.wrapping_sub(1);
+        let info = CommandInfo {
+            at: unit.at.0.timestamp().try_into().unwrap_or_default(),
+            by: "vrrpd".to_owned(),
+            reason,
+            is_automatic: true,
+            ..CommandInfo::default()
+        };
+        let command = OperatorCommand {
+            id: self.last_automatic_id,
+            names: vec![instance],
+            action: OperatorAction::Failover,
+            info: Arc::new(info),
+        };
+
+        self.records.clear_result(&unit.name);
+        let (moves, mut cx) = self.moves_and_context(now);
+        let mut active = ActiveMove::new(MoveKind::Failover, &command, &cx);
+        active.execute(command, Some(vec![unit.clone()]), &mut cx);
+        moves.push(active);
+    }
+
+    /// Returns when the units with `failover` or with a warning are due, if there are any.
+    fn next_watch(&self) -> Option<Instant> {
+        let interval = if self.layout.with_failover().is_empty() {
+            self.records.with_suspects().next().map(|_| WARNING_INTERVAL)?
+        } else if self.records.awaits_confirmation() || self.moves.iter().any(ActiveMove::may_need_polls) {
+            OBSERVATION_INTERVAL
+        } else {
+            FAILOVER_INTERVAL
+        };
+        Some(self.observations.next_periodic(interval))
+    }
+
+    fn next_observation(&self) -> Option<Instant> {
+        self.moves.iter().filter_map(ActiveMove::next_observation).chain(self.next_watch()).min()
+    }
+
+    fn request_observation(&mut self, now: Instant) -> Option<Step> {
+        let is_due = match self.observations.pending_since() {
+            Some(since) => self.moves.iter().any(|one| one.needs_newer_than(since)),
+            None => self.next_observation().is_some_and(|due| due <= now),
+        };
+        if !is_due {
+            return None;
+        }
+
+        // The watched units are always included, because this request may replace one for them.
+        let mut units: BTreeSet<&String> = self.layout.with_failover().iter().collect();
+        units.extend(self.records.with_suspects());
+        units.extend(
+            self.moves.iter().filter(|one| one.next_observation().is_some()).flat_map(ActiveMove::units),
+        );
+        let names = units.into_iter().filter_map(|unit| self.layout.members(unit).first()).cloned().collect();
+        Some(Step::Observe(self.observations.request(now), names))
+    }
+
+    fn publish(&mut self) -> Option<Step> {
+        if !std::mem::take(&mut self.has_changed) {
+            return None;
+        }
+        let moving: BTreeSet<&String> =
+            self.moves.iter().filter(|one| one.has_begun()).flat_map(ActiveMove::units).collect();
+        let units: BTreeSet<&String> = self.records.units().chain(moving.iter().copied()).collect();
+
+        let mut statuses = Vec::new();
+        for unit in units {
+            statuses.extend(self.records.status(unit, moving.contains(unit), &self.layout));
+        }
+        if statuses == self.published {
+            return None;
+        }
+        self.published.clone_from(&statuses);
+        Some(Step::Publish(statuses))
+    }
+
+    fn moves_and_context(&mut self, now: Instant) -> (&mut Vec<ActiveMove>, Context<'_>) {
+        self.has_changed = true;
+        let Self { moves, layout, records, steps, .. } = self;
+        (moves, Context { now, layout, records, steps })
+    }
+}
+
+fn find(moves: &mut [ActiveMove], id: u32) -> Option<&mut ActiveMove> {
+    moves.iter_mut().find(|one| one.id() == id && !one.is_finished())
+}
+
+fn moves_vips(action: OperatorAction) -> bool {
+    !matches!(action, OperatorAction::Announce | OperatorAction::ConfirmFenced | OperatorAction::Service(_))
+}

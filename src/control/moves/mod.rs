@@ -1,0 +1,26 @@
+//! The state machine for moves of VIPs: it checks a command against the other nodes, verifies its move by client probes,
+//! undoes a move that leaves clients without an answer, and starts the switchovers of `client_probe ... failover`.
+//!
+//! Nothing here does I/O or reads a clock. The supervisor passes in commands, replies and observations, and executes
+//! each [`Step`]. A command only receives the result, so a move ends in the same way if its client disconnects.
+
+mod active_move;
+mod failed_move;
+mod failover;
+mod kind;
+mod layout;
+mod machine;
+mod observations;
+mod peer_checks;
+mod records;
+mod step;
+#[cfg(test)]
+mod tests;
+mod verification;
+mod watched_unit;
+
+pub use self::kind::MoveKind;
+pub use self::machine::Moves;
+pub use self::peer_checks::POLL_TIMEOUT;
+pub use self::records::{MoveRecords, MoveStatus};
+pub use self::step::{MoveRequest, Step};

@@ -1,0 +1,337 @@
+//! Tests of the verdicts on moves and of the decision to switch over, with one observation per second.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+use vrrpd_proto::engine::{Failback, OperatorReply, TargetOutcome};
+use vrrpd_proto::track::FailureKind;
+use vrrpd_proto::vrrp::AdminState;
+
+use super::failover::Failover;
+use super::kind::MoveKind;
+use super::verification::{Verdict, Verification};
+use crate::api::Timestamp;
+use crate::nodes::{Evidence, FailoverObservation, InstanceObservation, Outage, Role, UnitObservation};
+use crate::server::Conclusion;
+
+fn at(seconds: u64) -> Instant {
+    Instant::ZERO + Duration::from_secs(seconds)
+}
+
+fn timestamp(seconds: u64) -> Timestamp {
+    Timestamp(chrono::DateTime::UNIX_EPOCH + Duration::from_secs(seconds))
+}
+
+/// Returns the unit `web` on the node `holder`. This node is lb1. The evidence is `+` for an answer, `-` for a failure,
+/// `L` for a failure on the observer, `?` for no result and `.` for no observer.
+fn unit(holder: &str, evidence: char) -> UnitObservation {
+    let is_own = holder == "lb1";
+    let observer = if is_own { "lb2" } else { "lb1" }.to_owned();
+    let error = "refused".to_owned();
+    let is_verified = evidence == '+';
+    let evidence = match evidence {
+        '+' => {
+            Evidence::Answered { holder: holder.to_owned(), observer, is_own: !is_own, began: timestamp(0) }
+        }
+        '-' => Evidence::Unanswered { observer, error, kind: FailureKind::Refused },
+        'L' => Evidence::Unanswered { observer, error, kind: FailureKind::Local },
+        '?' => Evidence::Pending,
+        _ => Evidence::NoObserver(None),
+    };
+    let instance =
+        InstanceObservation { name: "web".to_owned(), is_verified, has_early_answer: false, evidence };
+    UnitObservation {
+        name: "web".to_owned(),
+        at: timestamp(0),
+        role: if is_own { Role::Master } else { Role::Backup },
+        admin: AdminState::Ordinary,
+        holder: Some(holder.to_owned()),
+        has_no_master: false,
+        outranks_holder: (!is_own).then_some(true),
+        is_healthy: true,
+        preempts_at_once: true,
+        acts_on_master: false,
+        awaits_scripts: false,
+        is_draining: false,
+        successor: is_own.then(|| "lb2".to_owned()),
+        has_own_probe: true,
+        has_peer_probe: true,
+        time_to_fail: Duration::from_secs(6),
+        instances: vec![instance],
+        failover: None,
+    }
+}
+
+fn in_maintenance(evidence: char) -> UnitObservation {
+    UnitObservation { admin: AdminState::Maintenance, ..unit("lb2", evidence) }
+}
+
+fn on_hold(evidence: char) -> UnitObservation {
+    UnitObservation { admin: AdminState::Hold, ..unit("lb2", evidence) }
+}
+
+fn begin(kind: MoveKind, before: Vec<UnitObservation>) -> Verification {
+    let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::MaintenanceOff);
+    let conclusion = Conclusion::unreported(OperatorReply::Ended(vec![("web".into(), moved)]));
+    Verification::new(kind, conclusion, before, at(0))
+}
+
+/// Returns the second in which the verification ends, and its result as text.
+fn run(mut verification: Verification, observe: impl Fn(u64) -> Vec<UnitObservation>) -> (u64, String) {
+    for second in 0..1000 {
+        let outcome = match verification.observe(at(second), &observe(second)) {
+            Verdict::Open | Verdict::PassedSoFar => continue,
+            Verdict::Passed => verification.success(),
+            Verdict::Failed => {
+                let failed = verification.into_failure();
+                match failed.obstacle() {
+                    Some(obstacle) => failed.kept(&obstacle),
+                    None => failed.undone(None, None),
+                }
+            }
+        };
+        return (second, format!("{outcome:?}"));
+    }
+    panic!("the verification does not end")
+}
+
+/// Returns the evidence of `second`. The last one lasts.
+fn nth(evidence: &str, second: u64) -> char {
+    evidence.chars().take(second as usize + 1).last().unwrap()
+}
+
+#[test]
+fn a_move_away_waits_for_one_answer_or_for_fall_runs() {
+    for (evidence, end, expected) in [
+        ("+", 0, "web: lb2 is MASTER; it took over before this node released the VIP. This node"),
+        ("?----+", 5, "web is served by lb2 (verified by lb1)"),
+        ("?.", 1, "web: the move is unverified"),
+        ("?-", 6, "The command was undone"),
+        // A lost poll does not hide a failure.
+        ("-.", 6, "the client probe from lb1 fails: refused"),
+        ("?", 8, "no client probe has succeeded"),
+    ] {
+        let verification = begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]);
+        let (second, text) = run(verification, |second| vec![in_maintenance(nth(evidence, second))]);
+        assert!(second == end && text.contains(expected), "{evidence}: {second} {text}");
+    }
+}
+
+#[test]
+fn a_command_is_undone_only_toward_a_good_state() {
+    let (before, after) = (|| unit("lb1", '+'), || on_hold('-'));
+    for (before, after, end, expected) in [
+        (unit("lb1", '.'), after(), 6, "no client probe was known to succeed"),
+        (unit("lb1", '-'), after(), 6, "no client probe was known to succeed"),
+        (before(), UnitObservation { is_healthy: false, ..after() }, 6, "failing on this node"),
+        (before(), UnitObservation { role: Role::Ineligible, ..after() }, 6, "failing on this node"),
+        (
+            before(),
+            UnitObservation { outranks_holder: Some(false), ..after() },
+            6,
+            "`vrrpd switchover --release web` on lb2",
+        ),
+        (UnitObservation { acts_on_master: true, ..before() }, after(), 32, "`vrrpd switchover --back web`"),
+        (before(), UnitObservation { acts_on_master: true, ..after() }, 32, "a notify script"),
+    ] {
+        let (second, text) = run(begin(MoveKind::Switchover, vec![before]), |_| vec![after.clone()]);
+        assert!(second == end && text.contains(expected) && text.contains("not undone"), "{second} {text}");
+    }
+}
+
+#[test]
+fn an_automatic_switchover_is_undone_whatever_the_priorities_and_scripts() {
+    let after = || on_hold('-');
+    for (after, end, expected) in [
+        (after(), 6, "The automatic switchover was undone"),
+        (UnitObservation { outranks_holder: Some(false), ..after() }, 6, "was undone"),
+        (UnitObservation { acts_on_master: true, ..after() }, 32, "was undone"),
+        (UnitObservation { is_healthy: false, ..after() }, 6, "not undone, because a check"),
+        (on_hold('L'), 6, "not undone, because the error is on lb1"),
+    ] {
+        let (second, text) = run(begin(MoveKind::Failover, vec![unit("lb1", '-')]), |_| vec![after.clone()]);
+        assert!(second == end && text.contains(expected), "{second} {text}");
+    }
+}
+
+#[test]
+fn an_obstacle_of_a_served_unit_keeps_all_units_where_they_are() {
+    let db = |unit| UnitObservation { name: "db".to_owned(), ..unit };
+    for (earlier, expected) in [('+', "The command was undone"), ('-', "To undo the move of db")] {
+        let verification = begin(MoveKind::Switchover, vec![unit("lb1", '+'), db(unit("lb1", earlier))]);
+        let (_, text) = run(verification, |_| vec![on_hold('-'), db(on_hold('+'))]);
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn maintenance_is_undone_if_the_new_master_fails_during_the_drain() {
+    let draining = |evidence| UnitObservation { is_draining: true, ..in_maintenance(evidence) };
+    let no_master = UnitObservation { holder: None, has_no_master: true, ..draining('?') };
+    for (after, end, expected) in [
+        (draining('-'), 9, "the client probe from lb1 fails"),
+        (no_master, 4, "the new master has stopped advertising"),
+    ] {
+        let verification = begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]);
+        let (second, text) =
+            run(verification, |second| vec![if second < 4 { draining('+') } else { after.clone() }]);
+        assert!(second == end && text.contains(expected) && text.contains("was undone"), "{second} {text}");
+    }
+}
+
+#[test]
+fn an_answer_from_before_the_end_of_the_drain_does_not_count() {
+    let observe = |second| {
+        let mut unit =
+            UnitObservation { at: timestamp(second), is_draining: second < 3, ..in_maintenance('+') };
+        if let Evidence::Answered { began, .. } = &mut unit.instances[0].evidence {
+            *began = timestamp(if second < 5 { 0 } else { 4 });
+        }
+        vec![unit]
+    };
+    let (second, text) = run(begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]), observe);
+    assert!(second == 5 && text.contains("web is served by lb2"), "{second} {text}");
+}
+
+#[test]
+fn a_command_with_nothing_to_change_fails_while_clients_get_no_answer() {
+    for (kind, state) in [
+        (MoveKind::MaintenanceOn, in_maintenance as fn(char) -> UnitObservation),
+        (MoveKind::Switchover, on_hold),
+        (MoveKind::MaintenanceOff, |evidence| unit("lb1", evidence)),
+    ] {
+        let (second, text) = run(begin(kind, vec![state('+')]), |_| vec![state('+')]);
+        assert!(second == 0 && text.contains("state: Verified"), "{kind:?}: {second} {text}");
+
+        let (_, text) = run(begin(kind, vec![state('-')]), |_| vec![state('-')]);
+        assert!(text.contains("state: Failed") && text.contains("is MASTER, but"), "{kind:?}: {text}");
+    }
+}
+
+#[test]
+fn maintenance_of_a_backup_does_not_depend_on_the_master() {
+    assert!(begin(MoveKind::MaintenanceOn, vec![unit("lb2", '-')]).is_empty());
+}
+
+#[test]
+fn a_return_is_verified_only_if_a_node_has_a_probe_and_this_one_preempts_at_once() {
+    for before in [
+        UnitObservation { has_own_probe: false, has_peer_probe: false, ..in_maintenance('.') },
+        UnitObservation { preempts_at_once: false, ..in_maintenance('+') },
+        UnitObservation { outranks_holder: Some(false), ..in_maintenance('+') },
+        UnitObservation { role: Role::Ineligible, ..in_maintenance('+') },
+    ] {
+        assert!(begin(MoveKind::MaintenanceOff, vec![before.clone()]).is_empty(), "{before:?}");
+    }
+    let only_on_peer = UnitObservation { has_own_probe: false, ..in_maintenance('.') };
+    assert!(!begin(MoveKind::MaintenanceOff, vec![only_on_peer]).is_empty());
+}
+
+#[test]
+fn the_wait_for_a_return_begins_with_the_takeover() {
+    let unfit = UnitObservation { successor: None, ..unit("lb1", '-') };
+    for (after, end, expected) in [
+        (unit("lb1", '+'), 4, "web is served by lb1 (verified by lb2)"),
+        (unit("lb1", '.'), 4, "unverified, because no other node"),
+        (unit("lb1", '-'), 10, "undone.\\nweb: lb2 is MASTER, and this node is in maintenance"),
+        (unfit, 10, "run `vrrpd maintenance on --release web` on this node"),
+        (UnitObservation { role: Role::Ineligible, ..unit("lb2", '+') }, 4, "this node has not taken over"),
+    ] {
+        let verification = begin(MoveKind::MaintenanceOff, vec![in_maintenance('+')]);
+        let (second, text) =
+            run(verification, |second| vec![if second < 4 { unit("lb2", '+') } else { after.clone() }]);
+        assert!(second == end && text.contains(expected), "{second} {text}");
+    }
+}
+
+#[test]
+fn a_node_that_hears_a_higher_priority_only_after_the_command_stays_backup() {
+    let hearing = |outranks_holder, unit| vec![UnitObservation { outranks_holder, ..unit }];
+    let verification = begin(MoveKind::MaintenanceOff, hearing(None, in_maintenance('?')));
+    let (second, text) = run(verification, |_| hearing(Some(false), unit("lb2", '?')));
+    assert!(second == 0 && text.contains("state: Unverified") && !text.contains("the move is"), "{text}");
+}
+
+#[test]
+fn a_failed_undo_names_the_holder() {
+    let mut verification = begin(MoveKind::Switchover, vec![unit("lb1", '+')]);
+    assert_eq!(verification.observe(at(6), &[unit("lb2", '-')]), Verdict::Failed);
+    let failed = verification.into_failure();
+    for (observed, expected) in
+        [(Some(&[unit("lb3", '-')][..]), "web: lb3 is MASTER"), (None, "attempt, lb2 is MASTER")]
+    {
+        let text = format!("{:?}", failed.undone(observed, Some("The VRRP process exited")));
+        assert!(text.contains("could not be undone") && text.contains(expected), "{text}");
+    }
+}
+
+/// Returns what a master observes if lb2 has reported a failure in this second.
+fn failing(second: u64) -> FailoverObservation {
+    let outage =
+        Outage { observer: "lb2".to_owned(), error: "refused".to_owned(), reported_at: timestamp(second) };
+    FailoverObservation { outage: Some(outage), ..FailoverObservation::default() }
+}
+
+fn passing() -> FailoverObservation {
+    FailoverObservation { is_passing: true, ..FailoverObservation::default() }
+}
+
+/// Returns those of `seconds` in which a switchover begins.
+fn switchovers(
+    failover: &mut Failover,
+    seconds: std::ops::Range<u64>,
+    observe: impl Fn(u64) -> FailoverObservation,
+) -> Vec<u64> {
+    seconds
+        .filter(|second| failover.observe(at(*second), "web", &observe(*second), false).is_some())
+        .collect()
+}
+
+#[test]
+fn a_repeated_report_starts_no_switchover() {
+    assert_eq!(switchovers(&mut Failover::default(), 0..100, |_| failing(7)), [0; 0]);
+    assert_eq!(switchovers(&mut Failover::default(), 0..2, failing), [1]);
+}
+
+#[test]
+fn a_node_starts_two_switchovers_in_fifteen_minutes_also_across_an_upgrade() {
+    let mut failover = Failover::default();
+    assert_eq!(switchovers(&mut failover, 0..100, failing), [1, 3]);
+    assert!(failover.pause().unwrap().1.contains("2 automatic switchovers in 15 minutes"));
+
+    let mut upgraded: Failover = serde_json::from_str(&serde_json::to_string(&failover).unwrap()).unwrap();
+    assert_eq!(switchovers(&mut upgraded, 100..903, failing), [902]);
+}
+
+#[test]
+fn a_suspension_ends_when_the_probe_has_passed_for_a_whole_minute() {
+    let mut failover = Failover::default();
+    failover.suspend(at(0));
+    let short_recoveries = |second| if second % 60 < 55 { passing() } else { failing(second) };
+    assert_eq!(switchovers(&mut failover, 0..600, short_recoveries), [0; 0]);
+
+    let recovery = |second| if second <= 660 { passing() } else { failing(second) };
+    assert_eq!(switchovers(&mut failover, 600..663, recovery), [662]);
+}
+
+#[test]
+fn the_suspension_of_a_peer_applies_here_but_is_not_passed_on() {
+    let mut failover = Failover::default();
+    // The peer's report is remembered, because the peer may restart.
+    let observe = |second| FailoverObservation {
+        suspended_peer: (second == 0).then(|| "lb2".to_owned()),
+        ..failing(second)
+    };
+    assert_eq!(switchovers(&mut failover, 0..100, observe), [0; 0]);
+    assert!(failover.pause().unwrap().1.contains("by lb2") && !failover.has_own_suspension());
+}
+
+#[test]
+fn a_refused_switchover_does_not_count_toward_the_limit() {
+    let observe = |second| FailoverObservation {
+        refusal: (second < 50).then(|| "no backup can take over".to_owned()),
+        verifying_peer: (50..100).contains(&second).then(|| "lb2".to_owned()),
+        ..failing(second)
+    };
+    assert_eq!(switchovers(&mut Failover::default(), 0..200, observe), [101, 103]);
+}

@@ -1,0 +1,151 @@
+//! Verifies by client probes that a move has left the clients served.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::failed_move::FailedMove;
+use super::kind::MoveKind;
+use super::watched_unit::{Direction, Status, WatchedUnit};
+use crate::api::{MoveState, Outcome};
+use crate::nodes::{Evidence, UnitObservation};
+use crate::server::Conclusion;
+
+/// The shortest time between two requests for a run of this node's probes.
+const RUN_REQUEST_GAP: Duration = Duration::from_secs(1);
+
+/// The verification of one move, which the VRRP process has executed successfully.
+#[derive(Debug)]
+pub(super) struct Verification {
+    kind: MoveKind,
+    conclusion: Conclusion,
+    units: Vec<WatchedUnit>,
+    run_requested_at: Option<Instant>,
+}
+
+/// The state of a verification after an observation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// Another observation is needed.
+    Open,
+    /// Every VIP that has moved is served or has no observer, but that must still hold when the drain ends.
+    PassedSoFar,
+    Passed,
+    Failed,
+}
+
+impl Verification {
+    /// `before` is the observation from just before the move. `replied_at` is when the VRRP process ended it.
+    pub(super) fn new(
+        kind: MoveKind,
+        conclusion: Conclusion,
+        before: Vec<UnitObservation>,
+        replied_at: Instant,
+    ) -> Self {
+        let mut units: Vec<_> =
+            before.into_iter().filter_map(|unit| WatchedUnit::new(kind, unit, replied_at)).collect();
+        // An outage of an unrelated unit must not undo the moves of `--all`, or make them fail.
+        if units.iter().any(|unit| unit.direction() != Direction::Unchanged) {
+            units.retain(|unit| unit.direction() != Direction::Unchanged);
+        }
+        Self { kind, conclusion, units, run_requested_at: None }
+    }
+
+    /// Whether there is nothing that could be verified.
+    pub(super) fn is_empty(&self) -> bool {
+        self.units.is_empty()
+    }
+
+    pub(super) fn units(&self) -> &[WatchedUnit] {
+        &self.units
+    }
+
+    /// Takes an observation that was requested `at` that time, after the move.
+    pub(super) fn observe(&mut self, at: Instant, observed: &[UnitObservation]) -> Verdict {
+        let observed: HashMap<&str, _> = observed.iter().map(|unit| (unit.name.as_str(), unit)).collect();
+        for unit in &mut self.units {
+            unit.observe(at, observed.get(unit.name()).copied());
+        }
+        self.units.retain(|unit| unit.status() != Status::Dropped);
+
+        if self.units.iter().any(|unit| unit.status() == Status::Open) {
+            return Verdict::Open;
+        }
+        if self.units.iter().any(|unit| unit.status() != Status::Passed) {
+            return Verdict::Failed;
+        }
+        for unit in &mut self.units {
+            unit.follow_drain();
+        }
+        if self.units.iter().any(WatchedUnit::is_draining) { Verdict::PassedSoFar } else { Verdict::Passed }
+    }
+
+    /// Returns the units whose probes this node should run at once.
+    pub(super) fn take_due_runs(&mut self, now: Instant) -> Vec<String> {
+        if self.run_requested_at.is_some_and(|at| now.since(at) < RUN_REQUEST_GAP) {
+            return Vec::new();
+        }
+        let due = self.units.iter().filter(|unit| unit.needs_run());
+        let names: Vec<String> = due.map(|unit| unit.name().to_owned()).collect();
+        if !names.is_empty() {
+            self.run_requested_at = Some(now);
+        }
+        names
+    }
+
+    /// Returns the outcome of a verification for which no more observations arrive.
+    pub(super) fn give_up(&self) -> Outcome {
+        unobserved(&self.conclusion, self.units.iter().any(|unit| unit.before().has_own_probe))
+    }
+
+    pub(super) fn into_failure(self) -> FailedMove {
+        FailedMove::new(self.kind, self.conclusion.outcome().into_message(), self.units)
+    }
+
+    /// Returns the outcome of a verification that has passed.
+    pub(super) fn success(&mut self) -> Outcome {
+        if self.units.is_empty() {
+            return self.conclusion.unverified_outcome();
+        }
+
+        let mut holders = HashMap::new();
+        let mut lines = Vec::new();
+        let mut state = MoveState::Verified;
+        for unit in &self.units {
+            for (instance, evidence) in unit.evidence() {
+                if let Evidence::Answered { holder, observer, .. } = evidence {
+                    holders.extend([unit.name(), instance].map(|name| (name, holder.as_str())));
+                    lines.push(format!("{instance} is served by {holder} (verified by {observer})"));
+                }
+            }
+            if !holders.contains_key(unit.name()) {
+                let subject = if unit.direction() == Direction::Unchanged { "the VIP" } else { "the move" };
+                lines.push(format!(
+                    "{}: {subject} is unverified, because {}",
+                    unit.name(),
+                    unit.why_unverified()
+                ));
+                state = MoveState::Unverified;
+            }
+        }
+        self.conclusion.record_answers(&holders);
+        lines.insert(0, self.conclusion.outcome().into_message());
+        Outcome::Moved { state, message: lines.join("\n") }
+    }
+}
+
+/// Returns the outcome of a successful command whose move cannot be observed. It fails if this node has a client probe,
+/// which may be getting no answer.
+pub(super) fn unobserved(conclusion: &Conclusion, has_own_probe: bool) -> Outcome {
+    let text = conclusion.outcome().into_message();
+    if !has_own_probe {
+        let message = format!("{text}\nThe move is unverified, because this node has no `client_probe`");
+        return Outcome::Moved { state: MoveState::Unverified, message };
+    }
+    let message = format!(
+        "{text}\nThe command has taken effect, but the results of the client probes are unavailable, because a process \
+         of vrrpd does not respond. Check with `vrrpd status` that clients are served"
+    );
+    Outcome::Moved { state: MoveState::Failed, message }
+}
