@@ -279,6 +279,22 @@ tests:
               summary: "web is flapping: a became MASTER 3 times in 15 minutes"
               description: "Run `vrrpd why web` to see the cause of each transition."
 
+  - name: the hold after an automatic switchover is reported, but not that of a command two days later
+    interval: 1m
+    input_series:
+      - series: vrrpd_problem{job="vrrpd", instance="a", code="switchover_hold", severity="warning", object="web"}
+        values: _x10 1x60 stale _x2880 1x60
+      - series: vrrpd_transitions_total{job="vrrpd", instance="a", name="web", to="backup", reason="client_probe"}
+        values: _x10 1x3000
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="VrrpSwitchedOver", severity="warning"}', value: 1}
+      - expr: *firing
+        eval_time: 50h
+        exp_samples: []
+
   - name: maintenance is reported only after a day
     interval: 1m
     input_series:

@@ -141,6 +141,21 @@ groups:
           summary: "{{ $labels.object }} is MASTER on {{ $labels.instance }} and has no standby"
           description: "A failover is not possible. Run `vrrpd nodes` to see why no other node can take over."
 
+      # With `client_probe ... failover`, clients are served again, and only this hold shows that a node needs repair.
+      # The counter tells it from the hold after a command. Its series appears with the first such switchover.
+      - alert: VrrpSwitchedOver
+        expr: |
+          vrrpd_problem{code="switchover_hold"} and on (job, instance) (
+            vrrpd_transitions_total{reason="client_probe"}
+            unless vrrpd_transitions_total{reason="client_probe"} == vrrpd_transitions_total offset 1d
+          )
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has given up {{ $labels.object }}, because it did not answer the client probe"
+          description: "Run `vrrpd status` there to see the probe's error. After the repair, run `vrrpd switchover --back`."
+
       # A backup's client probe that never runs would leave an outage unnoticed.
       - alert: VrrpClientProbePaused
         expr: |
