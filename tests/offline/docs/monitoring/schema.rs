@@ -108,7 +108,7 @@ impl Schema {
     fn describe(&self, kind: &Type) -> String {
         let (name, inner) = split(kind);
         match (name.as_str(), inner) {
-            ("Option" | "Box", Some(inner)) => self.describe(inner),
+            ("Option" | "Arc" | "Box", Some(inner)) => self.describe(inner),
             ("Vec", Some(inner)) => format!("array of {}", self.describe(inner)),
             ("String" | "IpAddr" | "SocketAddr" | "ProblemCode", _) => "string".to_owned(),
             _ if self.codes.contains(&name) => "string".to_owned(),
