@@ -1,5 +1,6 @@
 //! `nodes`: daemons that poll each other over a management network.
 
+mod pair;
 mod server;
 mod site;
 
@@ -8,8 +9,10 @@ mod client_probes;
 mod commands;
 mod drain_scripts;
 mod drift;
+mod failed_moves;
 mod flapping;
 mod listeners;
+mod maintenance;
 mod outages;
 mod polling;
 mod probe_options;

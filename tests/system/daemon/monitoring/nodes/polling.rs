@@ -15,6 +15,7 @@ use crate::daemon::commands::control_process::control_processes;
 use crate::daemon::monitoring::metrics::get;
 use crate::harness::cli::{self, read_socket, run_command};
 use crate::harness::downloads;
+use crate::harness::namespace::Namespace;
 use crate::harness::node::{Node, Program};
 
 const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
@@ -57,6 +58,29 @@ fn wait_for_line(site: &Site, node: &Node, subject: &str, text: &str) {
         output.lines().any(|line| line.contains(subject) && line.contains(text))
     });
     assert!(found.is_some(), "no line with `{subject}` and `{text}`:\n{output}");
+}
+
+#[test]
+fn only_a_listed_node_can_ask_to_be_polled() {
+    const REQUESTS: usize = 10;
+
+    let site = Site::new(2);
+    let polls = mock(&site, 1, |_| {});
+    let configuration = site.configuration(1, "", "").replace("metrics 10.1.0.1", "metrics 10.0.0.1");
+    let _node = site.start(1, &with_nodes(&configuration, "10.0.0.1:9165 10.0.0.254:1"));
+    let count_polls = |from: &Namespace, path: &str| {
+        let before = polls.load(Ordering::Relaxed);
+        for _ in 0..REQUESTS {
+            let (head, _) = get(from, "10.0.0.1:9165", path);
+            assert!(head.contains("200 OK"), "{head}");
+        }
+        polls.load(Ordering::Relaxed) - before
+    };
+
+    // A periodic poll may happen at any time, and a poll that is late for one request also serves the next.
+    assert!(count_polls(site.lab.host(2).namespace(), "/v1/node?changed=1") <= 2);
+    assert!(count_polls(&site.lab.bridge, "/v1/node") <= 2);
+    assert!(count_polls(&site.lab.bridge, "/v1/node?changed=1") >= REQUESTS / 2);
 }
 
 #[test]

@@ -28,7 +28,12 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(count: usize) -> Self {
-        Self { lab: Lab::new(count).with_second_link(), count, directory: public_directory() }
+        Self::with_other_hosts(count, 0)
+    }
+
+    /// Like [`Self::new`], with `others` more hosts that are not listed in `nodes`.
+    pub(super) fn with_other_hosts(count: usize, others: usize) -> Self {
+        Self { lab: Lab::new(count + others).with_second_link(), count, directory: public_directory() }
     }
 
     /// Returns the configuration of node `number`, with more lines for `global_defs` and for the instance.

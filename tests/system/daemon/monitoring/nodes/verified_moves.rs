@@ -1,89 +1,18 @@
 //! `switchover` and `maintenance` with `client_probe`: the verification of a move, and its undo.
 
 use nix::sys::signal::{Signal, kill};
-use serde_json::Value;
 
 use super::client_probes::wait_for_status;
+use super::pair::{
+    BACK, Fault, OFF, ON, PROBE, Pair, SERVED_BY_LB1, SERVED_BY_LB2, SWITCHOVER, assert_run,
+    assert_verification, instance,
+};
 use super::server::{Client, Server};
 use super::site::{LIMIT, Site, VIP};
 use crate::daemon::commands::control_process::control_processes;
-use crate::harness::cli::{run_command, spawn_command};
-use crate::harness::node::{Node, Program};
+use crate::harness::cli::{RunningCommand, run_command, spawn_command};
+use crate::harness::node::Program;
 use crate::harness::script::executable;
-
-const PROBE: &str = "@vrrpd client_probe http://10.0.0.100/\n@vrrpd drain_connections 300";
-const SWITCHOVER: &[&str] = &["switchover", "web"];
-const BACK: &[&str] = &["switchover", "--back", "web"];
-const ON: &[&str] = &["maintenance", "on", "--all"];
-const OFF: &[&str] = &["maintenance", "off", "--all"];
-const SERVED_BY_LB1: &str = "web is served by lb1 (verified by lb2)";
-const SERVED_BY_LB2: &str = "web is served by lb2 (verified by lb1)";
-
-/// Why a node answers no client.
-#[derive(Clone, Copy, Debug)]
-enum Fault {
-    ClosedPort,
-    BoundToLoopback,
-}
-
-struct Pair {
-    site: Site,
-    nodes: [Node; 2],
-}
-
-impl Pair {
-    /// Starts two nodes with `lines` in their instances, but no server.
-    fn start(lines: &str) -> Self {
-        Self::start_with(|site, number| site.configuration(number, "", &format!("{PROBE}\n{lines}")))
-    }
-
-    fn start_with(configuration: impl Fn(&Site, usize) -> String) -> Self {
-        let site = Site::new(2);
-        let nodes = [1, 2].map(|number| site.start(number, &configuration(&site, number)));
-        Self { site, nodes }
-    }
-
-    /// Starts the server of node `number`. With a fault, it answers no client.
-    fn serve(&self, number: usize, fault: Option<Fault>) {
-        match fault {
-            None => drop(Server::start(&self.site, number)),
-            Some(Fault::BoundToLoopback) => drop(Server::start_on(&self.site, number, "127.0.0.1:80")),
-            Some(Fault::ClosedPort) => {
-                Server::start(&self.site, number);
-                self.site.block_service(number, "drop");
-            }
-        }
-    }
-
-    /// Starts the servers, of which that of lb2 has `fault`, and waits until lb1 is verified.
-    fn serve_both(&self, fault: Option<Fault>) {
-        self.serve(1, None);
-        self.serve(2, fault);
-        wait_for_status(&self.site, &self.nodes[1], SERVED_BY_LB1);
-    }
-
-    /// Asserts that only node `number` has the VIP, and that it answers a new client.
-    #[track_caller]
-    fn assert_served_by(&self, number: usize) {
-        let holders = || self.nodes.each_ref().map(|node| node.has_address(VIP));
-        self.site.lab.wait(LIMIT, "one node has the VIP", || holders() == [number == 1, number == 2]);
-        assert!(Client::connect(&self.site).is_some_and(|mut client| client.is_answered()));
-    }
-}
-
-#[track_caller]
-fn assert_run(node: &Node, command: &[&str], status: i32, texts: &[&str]) {
-    let (found, output) = run_command(node, command);
-    assert_eq!(found, Some(status), "{command:?}: {output}");
-    for text in texts {
-        assert!(output.contains(text), "{command:?}: no `{text}` in:\n{output}");
-    }
-}
-
-fn instance(node: &Node) -> Value {
-    let status: Value = serde_json::from_str(&run_command(node, &["status", "--json"]).1).unwrap();
-    status["instances"][0].clone()
-}
 
 fn assert_move_away_is_undone(command: &[&str], fault: Fault, lines: &str) {
     let pair = Pair::start(lines);
@@ -196,17 +125,27 @@ fn maintenance_waits_for_a_slow_notify_master() {
 }
 
 #[test]
-fn a_notify_master_on_the_new_master_alone_prevents_the_undo() {
+fn a_notify_master_that_breaks_the_service_fails_the_move_and_the_printed_undo_is_immediate() {
     let pair = Pair::start_with(|site, number| {
-        let script = if number == 2 { "notify_master /bin/true" } else { "" };
-        site.configuration(number, "", &format!("{PROBE}\n{script}"))
+        let commands = "sleep 3; nft add rule inet block in tcp dport 80 drop";
+        let script =
+            executable(site.file("", number).parent().unwrap(), &format!("master{number}"), commands);
+        let line = if number == 1 {
+            "preempt_delay 300".to_owned()
+        } else {
+            format!("notify_master {}", script.display())
+        };
+        site.configuration(number, "", &format!("{PROBE}\n{line}"))
     });
-    pair.serve_both(Some(Fault::BoundToLoopback));
-    let texts = ["not undone, because a notify script", "run `vrrpd switchover --back web` on this node"];
+    pair.serve_both(None);
+    // This creates the chain for the script's rule.
+    pair.site.block_service(2, "counter");
+
+    let texts = ["not undone, because a notify script", "run `vrrpd switchover --release web` on lb2"];
     assert_run(&pair.nodes[0], SWITCHOVER, 1, &texts);
     assert!(pair.nodes[1].has_address(VIP));
 
-    assert_run(&pair.nodes[0], BACK, 0, &[SERVED_BY_LB1]);
+    assert_run(&pair.nodes[1], &["switchover", "--release", "web"], 0, &[SERVED_BY_LB1]);
     pair.assert_served_by(1);
 }
 
@@ -217,13 +156,14 @@ fn without_nodes_a_failed_move_stays_and_its_repetition_fails_too() {
     });
     pair.serve(1, None);
     pair.serve(2, Some(Fault::ClosedPort));
-    let undo = "run `vrrpd maintenance off web` on this node, and then `vrrpd switchover web` on 10.0.0.2";
+    let undo =
+        "run `vrrpd maintenance off web` on this node, and then `vrrpd switchover --release web` on 10.0.0.2";
     assert_run(&pair.nodes[0], ON, 1, &["no client probe was known to succeed", undo]);
     assert_run(&pair.nodes[0], ON, 1, &["an earlier command has moved web"]);
     assert_run(&pair.nodes[0], &[ON, &["--no-verify"]].concat(), 0, &[]);
 
     assert_run(&pair.nodes[0], &["maintenance", "off", "web"], 0, &[]);
-    let (status, output) = run_command(&pair.nodes[1], SWITCHOVER);
+    let (status, output) = run_command(&pair.nodes[1], &["switchover", "--release", "web"]);
     assert!(status == Some(0) && output.contains("web is served by 10.0.0.1 (verified by lb2)"), "{output}");
     assert!(!output.contains("not verified"), "{output}");
     pair.assert_served_by(1);
@@ -233,7 +173,7 @@ fn without_nodes_a_failed_move_stays_and_its_repetition_fails_too() {
 fn no_verify_and_force_skip_the_verification() {
     let pair = Pair::start("fast_handover\nnopreempt");
     for (node, option) in [(0, "--no-verify"), (1, "--force")] {
-        assert_run(&pair.nodes[node], &[SWITCHOVER, &[option]].concat(), 0, &[]);
+        assert_verification(&pair.nodes[node], &[SWITCHOVER, &[option]].concat(), "unverified");
         assert!(!pair.nodes[node].has_address(VIP));
     }
 }
@@ -249,42 +189,16 @@ fn a_move_that_no_node_can_probe_is_unverified() {
 }
 
 #[test]
-fn an_interrupted_command_undoes_nothing() {
-    let pair = Pair::start("");
-    pair.serve_both(Some(Fault::ClosedPort));
-    let mut command = spawn_command(&pair.nodes[0], ON);
-    pair.site.lab.wait(LIMIT, "the VIP moves", || !pair.nodes[0].has_address(VIP));
-    command.kill().unwrap();
-    command.wait().unwrap();
-
-    pair.nodes[0].wait_for_log("its move is neither verified nor undone");
-    // This takes as long as the first command would have waited.
-    assert_run(&pair.nodes[0], ON, 1, &["not undone"]);
-    assert!(pair.nodes[1].has_address(VIP) && !pair.nodes[0].has_address(VIP));
-}
-
-#[test]
 fn a_later_command_prevents_the_undo_and_the_output_names_the_holder() {
     let pair = Pair::start("");
     pair.serve_both(Some(Fault::ClosedPort));
-    std::thread::scope(|scope| {
-        let directory = pair.nodes[0].directory().join("vrrp.pid");
-        let first = scope.spawn(move || {
-            std::process::Command::new(env!("CARGO_BIN_EXE_vrrpd"))
-                .arg("-r")
-                .arg(directory)
-                .args(SWITCHOVER)
-                .output()
-        });
-        pair.site
-            .lab
-            .wait(LIMIT, "the switchover has ended", || instance(&pair.nodes[0])["hold"].is_object());
-        assert_run(&pair.nodes[0], &[ON, &["--force"]].concat(), 0, &[]);
+    let first = RunningCommand::start(&pair.nodes[0], SWITCHOVER);
+    pair.site.lab.wait(LIMIT, "the switchover has ended", || instance(&pair.nodes[0])["hold"].is_object());
+    assert_run(&pair.nodes[0], &[ON, &["--force"]].concat(), 0, &[]);
 
-        let error = String::from_utf8(first.join().unwrap().unwrap().stderr).unwrap();
-        assert!(error.contains("could not be undone"), "{error}");
-        assert!(error.contains("web: lb2 is MASTER, and this node is in maintenance"), "{error}");
-    });
+    let (_, error) = first.finish();
+    assert!(error.contains("could not be undone"), "{error}");
+    assert!(error.contains("web: lb2 is MASTER, and this node is in maintenance"), "{error}");
 }
 
 #[test]
