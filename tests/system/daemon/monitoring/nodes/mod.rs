@@ -10,6 +10,7 @@ mod commands;
 mod drain_scripts;
 mod drift;
 mod failed_moves;
+mod failover;
 mod flapping;
 mod listeners;
 mod maintenance;

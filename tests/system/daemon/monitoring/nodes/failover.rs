@@ -1,0 +1,193 @@
+//! `client_probe ... failover`: a master that answers no client switches over by itself.
+
+use std::time::Duration;
+
+use super::client_probes::wait_for_status;
+use super::pair::{
+    BACK, FAST_PROBE, Fault, Pair, SERVED_BY_LB1, SERVED_BY_LB2, assert_run, fast_configuration, instance,
+};
+use super::server::{HEALTHY, UNHEALTHY};
+use super::site::{LIMIT, Site};
+use crate::harness::cli::run_command;
+
+/// Long enough for a switchover after the probe has failed, or for a takeover after the adverts have ended.
+const OBSERVATION: Duration = Duration::from_secs(5);
+/// Less than the 30 s for which a new master may be starting its service.
+const ROUND_TRIP_LIMIT: Duration = Duration::from_secs(25);
+const COMPLETE: &str = "Automatic switchover complete";
+const SUSPENDED: &str = "does not switch over by itself";
+
+fn configuration(site: &Site, number: usize) -> String {
+    fast_configuration(site, number, &format!("{FAST_PROBE} failover"))
+}
+
+#[track_caller]
+fn assert_switchovers_in_metrics(pair: &Pair, count: usize) {
+    let sample =
+        format!("vrrpd_transitions_total{{name=\"web\",to=\"backup\",reason=\"client_probe\"}} {count}\n");
+    assert_run(&pair.nodes[0], &["metrics"], 0, &[&sample]);
+}
+
+/// Asserts that lb1 makes its automatic switchover number `count`, and that it reports `error` as the reason.
+#[track_caller]
+fn assert_fails_over(pair: &Pair, count: usize, error: &str) {
+    let node = &pair.nodes[0];
+    pair.assert_served_by(2);
+    node.assert_logged(COMPLETE, count);
+    wait_for_status(&pair.site, node, SERVED_BY_LB2);
+
+    let cause = format!("the client probe from lb2 failed: http://10.0.0.100/ {error}");
+    node.assert_logged(&format!("(web) switching over, because {cause}"), 1);
+    assert_run(node, &["status", "--check"], 1, &["switchover_hold web", &cause]);
+    wait_for_status(&pair.site, node, "run `vrrpd switchover --back web`");
+    assert_run(node, &["why", "web"], 0, &["this node switched over by itself", &cause]);
+    assert_switchovers_in_metrics(pair, count);
+}
+
+#[test]
+fn an_outage_of_the_master_ends_by_itself_twice_and_then_no_more() {
+    let pair = Pair::start_with(configuration);
+    let servers = pair.serve_both(None);
+    let node = &pair.nodes[0];
+    assert_switchovers_in_metrics(&pair, 0);
+    assert_run(node, &["status", "--check"], 0, &[]);
+
+    pair.site.block_service(1, "drop");
+    assert_fails_over(&pair, 1, "failed: timed out");
+    node.host().output("nft delete table inet block");
+    assert_run(node, BACK, 0, &[SERVED_BY_LB1]);
+    assert_run(node, &["status", "--check"], 0, &[]);
+
+    servers[0].respond_with(UNHEALTHY);
+    assert_fails_over(&pair, 2, "returned 503");
+    servers[0].respond_with(HEALTHY);
+    assert_run(node, BACK, 0, &[SERVED_BY_LB1]);
+    assert_run(node, &["status", "--check"], 1, &["failover_suspended web", "2 automatic switchovers"]);
+
+    servers[0].respond_with(UNHEALTHY);
+    node.wait_for_log("but this node keeps the VIP: this node has started 2 automatic switchovers");
+    assert_eq!(pair.releases(), [2, 2]);
+}
+
+#[test]
+fn without_the_word_a_failing_probe_moves_nothing() {
+    let pair = Pair::start_fast(FAST_PROBE);
+    let servers = pair.serve_both(None);
+    servers[0].respond_with(UNHEALTHY);
+
+    wait_for_status(&pair.site, &pair.nodes[0], "the client probe from lb2 fails");
+    pair.assert_stays_on(1, OBSERVATION);
+    assert_eq!(pair.releases(), [0, 0]);
+}
+
+/// Makes lb2 drop the replies to its probe as well as the requests of clients, and asserts that the VIP moves there
+/// and back.
+#[track_caller]
+fn assert_round_trip(pair: &Pair) {
+    pair.serve_both(Some(Fault::ClosedPort));
+    pair.nodes[1].host().output("nft add rule inet block in tcp sport 80 drop");
+
+    pair.site.lab.wait(ROUND_TRIP_LIMIT, "lb2 takes and releases the VIP", || pair.releases()[1] > 0);
+    pair.assert_served_by(1);
+    wait_for_status(&pair.site, &pair.nodes[0], SUSPENDED);
+    pair.assert_stays_on(1, OBSERVATION);
+    assert_eq!(pair.releases(), [1, 1]);
+    assert!(instance(&pair.nodes[0])["hold"].is_null());
+}
+
+/// Like [`assert_round_trip`], and asserts that neither node reacts when the probe fails again.
+#[track_caller]
+fn assert_one_round_trip(pair: &Pair) {
+    assert_round_trip(pair);
+    pair.nodes[0].wait_for_log("but this node keeps the VIP: the last automatic switchover");
+    wait_for_status(&pair.site, &pair.nodes[1], SUSPENDED);
+    assert_eq!(pair.releases(), [1, 1]);
+}
+
+#[test]
+fn a_faulty_observer_costs_one_round_trip() {
+    assert_one_round_trip(&Pair::start_with(configuration));
+}
+
+#[test]
+fn a_faulty_observer_costs_one_round_trip_with_equal_priorities_and_nopreempt() {
+    assert_one_round_trip(&Pair::start_with(|site, number| {
+        configuration(site, number)
+            .replace(&format!("priority {}", 160 - 10 * number), "priority 100\nnopreempt")
+    }));
+}
+
+#[test]
+fn a_master_that_drops_all_input_stays_out_of_the_election_until_adverts_arrive() {
+    let pair = Pair::start_with(configuration);
+    pair.serve_both(None);
+    let node = &pair.nodes[0];
+    let assert_stays_out = || {
+        wait_for_status(&pair.site, node, "The adverts of 10.0.0.2 do not arrive");
+        pair.assert_served_by(2);
+        pair.assert_stays_on(2, OBSERVATION);
+        assert_eq!(pair.releases(), [1, 0]);
+    };
+
+    node.host().output(
+        "nft add table inet site ; add chain inet site in { type filter hook input priority 0 ; policy drop ; } ; \
+         add rule inet site in iifname lo accept ; add rule inet site in ct state established accept",
+    );
+    assert_stays_out();
+    assert_run(node, BACK, 1, &["would become MASTER too"]);
+
+    node.stop(LIMIT);
+    node.restart();
+    assert_stays_out();
+
+    node.host().output("nft delete table inet site");
+    node.wait_for_log("the adverts of 10.0.0.2 arrive");
+    assert!(!run_command(node, &["status"]).1.contains("do not arrive"));
+    assert_run(node, BACK, 0, &[SERVED_BY_LB1]);
+    pair.assert_served_by(1);
+}
+
+mod last_release {
+    use super::*;
+    use crate::harness::downloads;
+
+    fn without_the_word(site: &Site, number: usize) -> String {
+        fast_configuration(site, number, FAST_PROBE)
+    }
+
+    /// Starts a pair whose backup runs the last release.
+    fn mixed_pair() -> Pair {
+        let site = Site::new(2);
+        let master = site.start(1, &configuration(&site, 1));
+        let backup = site.lab.host(2).start_binary(&downloads::last_release(), &without_the_word(&site, 2));
+        site.wait_for_election(2, &backup);
+        Pair { site, nodes: [master, backup] }
+    }
+
+    #[test]
+    fn the_last_release_takes_over_and_reads_the_history_of_the_move() {
+        let pair = mixed_pair();
+        let servers = pair.serve_both(None);
+        servers[0].respond_with(UNHEALTHY);
+        assert_fails_over(&pair, 1, "returned 503");
+
+        let node = &pair.nodes[0];
+        node.stop(LIMIT);
+        node.restart();
+        wait_for_status(&pair.site, node, SERVED_BY_LB2);
+        assert_run(node, &["why", "web", "--json"], 0, &["\"reason\":\"client_probe\""]);
+
+        node.stop(LIMIT);
+        node.write_configuration(&without_the_word(&pair.site, 1));
+        node.restart_as(&downloads::last_release());
+        wait_for_status(&pair.site, node, SERVED_BY_LB2);
+        assert_run(node, &["why", "web", "--json"], 0, &["\"reason\":\"switchover\"", "returned 503"]);
+        assert_eq!(node.count_log("history file"), 0);
+        assert_eq!(pair.releases(), [1, 0]);
+    }
+
+    #[test]
+    fn the_vip_returns_from_a_faulty_observer_on_the_last_release() {
+        assert_round_trip(&mixed_pair());
+    }
+}
