@@ -112,9 +112,14 @@ impl ActiveMove {
     }
 
     /// Whether the same command for `units` must wait for the result of this one. It would otherwise prevent the undo.
-    pub(super) fn delays(&self, kind: MoveKind, units: &BTreeSet<String>) -> bool {
-        let is_verifying = matches!(self.stage, Stage::Watching(_) | Stage::Undoing(_) | Stage::Undone(..));
-        is_verifying && !self.awaits_drain() && kind == self.kind && !self.units.is_disjoint(units)
+    /// A command that `releases` the VIPs is meant to end the wait for a takeover, so it waits only after that.
+    pub(super) fn delays(&self, kind: MoveKind, units: &BTreeSet<String>, releases: bool) -> bool {
+        let is_delaying = match self.stage {
+            Stage::Received | Stage::Finished => false,
+            Stage::Before(_) | Stage::Executing { ended_at: None, .. } => !releases,
+            _ => !self.awaits_drain(),
+        };
+        is_delaying && kind == self.kind && !self.units.is_disjoint(units)
     }
 
     /// Whether the VRRP process may be waiting for a poll to show a successor whose adverts are dropped.

@@ -112,7 +112,12 @@ impl Moves {
     fn must_wait(&self, request: &MoveRequest) -> bool {
         let Some(kind) = request.kind else { return false };
         let units = self.layout.select(&request.command.names);
-        self.moves.iter().any(|one| one.delays(kind, &units))
+        let releases = matches!(
+            request.command.action,
+            OperatorAction::SwitchOver { release: true }
+                | OperatorAction::EnterMaintenance { release: true, .. }
+        );
+        self.moves.iter().any(|one| one.delays(kind, &units, releases))
     }
 
     /// Records the answer to a [`Step::Ask`].

@@ -73,7 +73,7 @@ fn a_command_that_is_repeated_during_the_verification_does_not_prevent_the_undo(
     let second = RunningCommand::start(&pair.nodes[0], ON);
 
     assert_result(first.finish(), Some(1), &["The command was undone"]);
-    assert_result(second.finish(), Some(1), &["this node (lb1) is MASTER"]);
+    assert_result(second.finish(), Some(1), &["The command was undone", "this node (lb1) is MASTER"]);
     pair.assert_served_by(1);
     assert!(instance(&pair.nodes[0])["maintenance"].is_null());
 }
