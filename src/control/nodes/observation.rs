@@ -99,7 +99,7 @@ impl UnitObservation {
     }
 
     /// Whether the observation depends on the other nodes' reports, which must then be current.
-    pub(crate) fn needs_reports(&self) -> bool {
+    pub fn needs_reports(&self) -> bool {
         let is_by_peer = |evidence: &Evidence| matches!(evidence, Evidence::Answered { is_own: false, .. });
         !self.is_answered()
             || self.evidence().any(is_by_peer)

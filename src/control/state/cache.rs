@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chrono::Utc;
 use rustc_hash::{FxHashMap, FxHashSet};
-use vrrpd_model::units::Family;
+use vrrpd_model::units::{Family, Instant};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::health::Problem;
@@ -68,6 +68,8 @@ pub struct StateCache {
     /// Number of state changes, keyed by instance name, new state and reason.
     transitions: BTreeMap<(Arc<str>, InstanceState, &'static str), u64>,
     clock: WallClock,
+    /// The time that replaces the system clock in a simulation.
+    simulated_now: Option<Timestamp>,
 }
 
 impl StateCache {
@@ -241,6 +243,15 @@ impl StateCache {
         self.clock = WallClock(unix_at_zero);
     }
 
+    /// Makes reports and observations use `now` instead of the system clock, for a simulation.
+    pub fn simulate_time(&mut self, now: Instant) {
+        self.simulated_now = Some(self.clock.at(now));
+    }
+
+    pub fn now(&self) -> Timestamp {
+        self.simulated_now.unwrap_or_else(|| Timestamp(Utc::now()))
+    }
+
     pub fn set_statuses(&mut self, statuses: Vec<Status>) {
         for (name, status, contributions) in statuses {
             self.statuses.insert(name, (status, contributions));
@@ -370,7 +381,7 @@ impl StateCache {
     /// Estimates when a problem of the instance `name` began that this process sees for the first time. `others` are
     /// the instance's other problems.
     fn estimate_start(&self, name: &str, others: &[&api::Problem]) -> Timestamp {
-        let now = Timestamp(Utc::now());
+        let now = self.now();
         if self.monitors_verdicts() {
             return now;
         }

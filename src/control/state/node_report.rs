@@ -118,7 +118,7 @@ pub(crate) fn node_report<'a>(
     instances: impl Iterator<Item = (&'a InstanceDescription, &'a InstanceStatus)>,
     settings: NodeSettings,
 ) -> NodeReport {
-    let now = Utc::now();
+    let now = cache.now().0;
     let failures = Failures::new(cache, now);
     let server_failures = ServerFailures::new(cache);
     let roles = RoleFailures::new(cache);

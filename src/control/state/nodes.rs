@@ -102,8 +102,13 @@ impl PolledNodes {
 
     /// Records a node's report, or why there is none. The reason must be bounded and escaped.
     pub fn record(&mut self, address: SocketAddr, result: Result<NodeReport, String>) {
+        self.record_at(address, result, Timestamp(Utc::now()));
+    }
+
+    /// Like [`Self::record`], for a result that has arrived at `now`.
+    pub fn record_at(&mut self, address: SocketAddr, result: Result<NodeReport, String>, now: Timestamp) {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.view.address == address) {
-            entry.record(result, Timestamp(Utc::now()));
+            entry.record(result, now);
         }
     }
 

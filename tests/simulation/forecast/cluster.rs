@@ -165,7 +165,7 @@ impl<'a> Cluster<'a> {
             };
             for (peer, control) in self.controls.iter().enumerate() {
                 if peer != node {
-                    control.record(node, reply.clone());
+                    control.record(self.lan.now(), node, reply.clone());
                 }
             }
         }

@@ -80,10 +80,10 @@ impl<'a> Comparison<'a> {
         let is_harmful = !self.outcome.is_served || self.outcome.outage > self.normal_outage();
         let has_succeeded = self.is_rejoin() || self.has_moved();
         match self.answer {
-            SwitchoverAnswer::Refused(_) if has_succeeded && !is_harmful => {
+            SwitchoverAnswer::Refused(_) | SwitchoverAnswer::Unhealthy(_) if has_succeeded && !is_harmful => {
                 Some(Disagreement::RefusedButHarmless)
             }
-            SwitchoverAnswer::Refused(_) => None,
+            SwitchoverAnswer::Refused(_) | SwitchoverAnswer::Unhealthy(_) => None,
             SwitchoverAnswer::UnknownNode(_) | SwitchoverAnswer::Progress { .. } => {
                 panic!("unexpected answer: {self:?}")
             }

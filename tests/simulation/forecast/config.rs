@@ -11,15 +11,15 @@ pub(super) const CHECK: &str = "haproxy";
 pub(super) const SERVICE: &str = "app";
 pub(super) const REAL_SERVER: &str = "10.1.0.1";
 
-pub(super) fn node_name(node: usize) -> String {
+pub(crate) fn node_name(node: usize) -> String {
     format!("node{node}")
 }
 
-pub(super) fn node_address(node: usize) -> IpAddr {
+pub(crate) fn node_address(node: usize) -> IpAddr {
     own_address(Family::V4, node)
 }
 
-pub(super) fn listener(node: usize) -> SocketAddr {
+pub(crate) fn listener(node: usize) -> SocketAddr {
     SocketAddr::new(node_address(node), 9165)
 }
 

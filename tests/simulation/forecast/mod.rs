@@ -6,8 +6,8 @@
 mod clients;
 mod cluster;
 mod comparison;
-mod config;
-mod control;
+pub(crate) mod config;
+pub(crate) mod control;
 mod exclusions;
 mod scenario;
 
