@@ -4,5 +4,6 @@
 
 mod balance;
 mod forecast;
+mod moves;
 mod plan;
 mod vrrp;

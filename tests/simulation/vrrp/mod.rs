@@ -7,7 +7,7 @@
 
 pub(crate) mod harness;
 
-mod agent_faults;
+pub(crate) mod agent_faults;
 mod alerts;
 mod announce;
 mod client;

@@ -26,12 +26,12 @@ impl<S: Subscriber> Layer<S> for Collector {
 }
 
 /// Runs `work` and makes the messages that it logs available to [`take`].
-pub(super) fn capture<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn capture<T>(work: impl FnOnce() -> T) -> T {
     take();
     tracing::subscriber::with_default(Registry::default().with(Collector), work)
 }
 
 /// Returns the log messages that have been captured since the previous call.
-pub(super) fn take() -> Vec<String> {
+pub(crate) fn take() -> Vec<String> {
     MESSAGES.take()
 }

@@ -9,7 +9,7 @@ mod cluster;
 mod events;
 mod invariants;
 mod layout;
-mod log;
+pub(crate) mod log;
 mod notifications;
 mod preview;
 mod rollout;

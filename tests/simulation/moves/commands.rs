@@ -1,0 +1,84 @@
+//! The verification and undo of the moves that operators request.
+
+use vrrpd_control::Outcome;
+use vrrpd_control::api::MoveState;
+use vrrpd_control::moves::MoveKind;
+use vrrpd_proto::health::Code;
+use vrrpd_proto::vrrp::AdminState;
+
+use super::harness::{FIRST, Layout, SECOND, for_adjusted_layouts, for_layouts};
+use crate::vrrp::harness::conf::secs;
+
+/// A command's move is undone only if the old master outranks the new one, and no notify script has acted.
+fn allow_undo(layout: &mut Layout) {
+    layout.make_first_preempt();
+    layout.has_scripts = false;
+}
+
+#[track_caller]
+fn assert_state(outcome: &Outcome, expected: &MoveState) {
+    assert!(matches!(outcome, Outcome::Moved { state, .. } if state == expected), "{outcome:?}");
+}
+
+#[test]
+fn a_move_to_a_healthy_node_is_verified() {
+    for_layouts(30_000, 4, |cluster| {
+        let id = cluster.command(FIRST, MoveKind::Switchover);
+        assert_state(&cluster.outcome(id), &MoveState::Verified);
+        cluster.run_for(secs(10));
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
+    });
+}
+
+#[test]
+fn a_move_to_a_broken_node_is_undone() {
+    for kind in [MoveKind::Switchover, MoveKind::MaintenanceOn] {
+        for_adjusted_layouts(31_000, 2, allow_undo, |cluster| {
+            cluster.site.broken.insert(SECOND);
+            let id = cluster.command(FIRST, kind);
+            assert_state(&cluster.outcome(id), &MoveState::Undone);
+
+            cluster.run_for(secs(15));
+            assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
+            assert_eq!(cluster.admin_state(FIRST), AdminState::Ordinary);
+            assert!(cluster.warns(FIRST, Code::MoveFailed));
+            assert!(cluster.failovers().is_empty());
+        });
+    }
+}
+
+#[test]
+fn maintenance_is_undone_if_the_new_master_fails_during_the_drain() {
+    let adjust = |layout: &mut Layout| {
+        allow_undo(layout);
+        layout.has_drain = true;
+    };
+    for_adjusted_layouts(32_000, 2, adjust, |cluster| {
+        cluster.connect_client();
+        let id = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        assert_state(&cluster.outcome(id), &MoveState::Verified);
+
+        cluster.run_up_to(secs(10));
+        cluster.site.broken.insert(SECOND);
+        cluster.wait_for_holder(secs(15), FIRST);
+        cluster.run_for(secs(10));
+        assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
+        assert_eq!(cluster.admin_state(FIRST), AdminState::Ordinary);
+    });
+}
+
+#[test]
+fn a_repeated_command_waits_for_the_first() {
+    for_adjusted_layouts(33_000, 1, allow_undo, |cluster| {
+        cluster.site.broken.insert(SECOND);
+        let first = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        cluster.wait_for_holder(secs(10), SECOND);
+        cluster.run_up_to(secs(3));
+
+        let repeated = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        assert_state(&cluster.outcome(first), &MoveState::Undone);
+        assert!(!cluster.has_outcome(repeated));
+
+        assert!(!cluster.outcome(repeated).is_success());
+    });
+}
