@@ -131,7 +131,9 @@ impl Failover {
         let minutes = LIMIT_WINDOW.as_secs() / 60;
         Some((
             latest,
-            format!("this node has started {MAX_ATTEMPTS} automatic switchovers in {minutes} minutes"),
+            format!(
+                "this node has started {MAX_ATTEMPTS} automatic switchovers in the last {minutes} minutes"
+            ),
         ))
     }
 }

@@ -297,7 +297,7 @@ fn a_repeated_report_starts_no_switchover() {
 fn a_node_starts_two_switchovers_in_fifteen_minutes_also_across_an_upgrade() {
     let mut failover = Failover::default();
     assert_eq!(switchovers(&mut failover, 0..100, failing), [1, 3]);
-    assert!(failover.pause().unwrap().1.contains("2 automatic switchovers in 15 minutes"));
+    assert!(failover.pause().unwrap().1.contains("2 automatic switchovers in the last 15 minutes"));
 
     let mut upgraded: Failover = serde_json::from_str(&serde_json::to_string(&failover).unwrap()).unwrap();
     assert_eq!(switchovers(&mut upgraded, 100..903, failing), [902]);

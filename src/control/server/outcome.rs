@@ -342,7 +342,8 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Yield) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
-             `nopreempt` or a longer `preempt_delay` takes over only with --release",
+             `nopreempt` or a longer `preempt_delay` takes over only with --release. If this node's firewall drops \
+             the other node's adverts, run `vrrpd maintenance on --force --release {name}`",
             time.as_secs_f64()
         ),
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Release) => format!(
@@ -350,7 +351,8 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             time.as_secs_f64()
         ),
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Offer) => format!(
-            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}",
+            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. If this node's \
+             firewall drops the other node's adverts, run `vrrpd maintenance on --force --release {name}`",
             time.as_secs_f64()
         ),
         TargetOutcome::SplitBrain(conflict) => {
