@@ -214,7 +214,7 @@ fn a_stale_report_moves_nothing_however_often_it_is_repeated() {
             cluster.site.broken.clear();
             cluster.run_for(secs(5));
 
-            cluster.site.polls.insert((FIRST, SECOND), PollFault::Repeated(failing));
+            cluster.site.polls.insert((FIRST, SECOND), PollFault::Repeated(failing.into()));
             cluster.run_for(OUTAGE_LIMIT);
             assert_eq!(cluster.path(), [FIRST]);
         },

@@ -13,11 +13,11 @@ pub(crate) enum PollFault {
     /// This many per thousand time out.
     Lossy(u64),
     /// A cache answers them with this report.
-    Repeated(NodeReport),
+    Repeated(Box<NodeReport>),
 }
 
 pub(super) enum PollResult {
-    Report(NodeReport),
+    Report(Box<NodeReport>),
     Refused,
     Silent,
 }

@@ -228,7 +228,7 @@ impl Cluster {
             }
 
             let reply = match self.request_report(node, peer) {
-                PollResult::Report(report) => Ok(report),
+                PollResult::Report(report) => Ok(*report),
                 PollResult::Refused => Err(ErrorKind::ConnectionRefused.to_string()),
                 PollResult::Silent => {
                     self.schedule(POLL_TIMEOUT, node, Task::GiveUpPoll(peer));
@@ -245,7 +245,7 @@ impl Cluster {
         match self.site.intercept(node, peer, &mut self.lan.random) {
             Some(result) => result,
             None if self.engine(peer).is_none() => PollResult::Refused,
-            None => PollResult::Report(self.report(peer)),
+            None => PollResult::Report(self.report(peer).into()),
         }
     }
 }
