@@ -16,12 +16,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use nix::unistd::geteuid;
-use vrrpd_config::{Level, Request, read};
+use vrrpd_config::{FileSource, Level, Request, config_ids, read};
 use vrrpd_control::client;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible_path;
 use vrrpd_proto::doctor::{
-    BalancerObservation, Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped,
+    BalancerObservation, Check, Examination, Identity, Observation, Plan, Report, Severity, Shell, Skipped,
 };
 use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
@@ -70,12 +70,15 @@ pub fn run_doctor(
     let source = options.config.request(&options.file, Level::Offline);
     let diagnose = |model: Model| {
         let mut migration = Differences::default();
+        let mut identity = None;
         if request.interface.is_none() {
             let is_running = client::status(socket, &[]).is_ok();
             migration =
                 migration::find(&source, &model, is_running, options.name.is_installed_as_keepalived());
+            let ids = config_ids(&source, &FileSource::default()).unwrap_or_default();
+            identity = Some(Identity::new(source.config_id.to_owned(), ids));
         }
-        let mut report = examine(request, &model, migration, socket)?;
+        let mut report = examine(request, &model, migration, identity, socket)?;
         allow::apply(&mut report, &request.allowed, &source);
         memory::add_note(&mut report, vrrp_pid);
         // Last, because it drops the privileges.
@@ -132,6 +135,7 @@ fn examine(
     request: &DoctorRequest,
     model: &Model,
     differences: Differences,
+    identity: Option<Identity>,
     socket: &Path,
 ) -> Result<Report, Error> {
     let place = &model.global.place;
@@ -169,12 +173,16 @@ fn examine(
         ipvs_shell.namespace = Some(name).filter(|name| !name.is_empty());
         observe_ipvs_namespace(ipvs_shell.namespace, &ipvs_plan, &mut observation);
     }
+    let mut report = examination.diagnose(&observation, shell, ipvs_shell);
+    if let Some(identity) = identity {
+        identity.add_findings(model, &before, &mut report);
+    }
     Ok(Report {
         migration,
         migration_notes,
         is_daemon_absent,
         is_before_migration: is_daemon_absent && is_keepalived_running,
-        ..examination.diagnose(&observation, shell, ipvs_shell)
+        ..report
     })
 }
 

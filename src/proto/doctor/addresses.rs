@@ -187,14 +187,21 @@ impl Addresses<'_> {
                 ..stray(format!("this node has {list}, although {master} is MASTER"))
             },
             Fault::Abandoned(holder) => Finding {
-                notes: vec!["if a daemon left it there, starting the daemon again repairs this".to_owned()],
+                notes: vec![
+                    "if a daemon left it there, starting the daemon again repairs this".to_owned(),
+                    "if it is this node's own address, keep it, and choose an unused address as the VIP"
+                        .to_owned(),
+                ],
                 commands: self.removals(*holder, vips),
                 ..stray(format!("this node has {list}, but no master advertises"))
             },
             Fault::Elsewhere(macs) => {
                 let (hosts, verb) = (mac_list(macs), if macs.len() == 1 { "answers" } else { "answer" });
                 Finding {
-                    notes: vec![self.silent_host_cause()],
+                    notes: vec![
+                        self.silent_host_cause(),
+                        "if it is that host's own address, choose an unused address as the VIP".to_owned(),
+                    ],
                     ..stray(format!("{hosts} {verb} for {list}, but no master advertises"))
                 }
             }

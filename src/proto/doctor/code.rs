@@ -47,11 +47,15 @@ pub enum Code {
     NoReplies,
     RealServerOffLink,
     UdpFlowsStuck,
+    ForeignMetricsAddress,
+    UnknownNodeName,
+    VipOffLink,
+    VipPrefixDiffers,
     Migration(Difference),
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 23] = [
+    const OF_NETWORK: [Self; 27] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -75,6 +79,10 @@ impl Code {
         Self::NoReplies,
         Self::RealServerOffLink,
         Self::UdpFlowsStuck,
+        Self::ForeignMetricsAddress,
+        Self::UnknownNodeName,
+        Self::VipOffLink,
+        Self::VipPrefixDiffers,
     ];
 
     pub fn all() -> impl Iterator<Item = Self> + Clone {
@@ -100,6 +108,10 @@ impl Code {
             | Self::RepliesDiverted
             | Self::ArpFlux
             | Self::UdpFlowsStuck
+            | Self::ForeignMetricsAddress
+            | Self::UnknownNodeName
+            | Self::VipOffLink
+            | Self::VipPrefixDiffers
             | Self::Migration(_) => Severity::Warning,
             _ => Severity::Error,
         }
@@ -302,6 +314,42 @@ impl Code {
                               or RADIUS, is cut off meanwhile, although other real servers are up.",
                 remedy: "Set `net.ipv4.vs.expire_nodest_conn` to 1 on every node; it applies to IPv6 too. Add the setting to \
                          /etc/sysctl.d/, and the module `ip_vs` to /etc/modules-load.d/.",
+            },
+            Self::ForeignMetricsAddress => Definition {
+                name: "foreign-metrics-address",
+                title: "the `metrics` address is not on this host",
+                explanation: "Prometheus and the other nodes cannot poll this node, and the daemon reports the problem \
+                              `metrics_unavailable`. If the nodes share a file, a wrong name in its `@ID` lines selects \
+                              the settings of another node, which may include the priority.",
+                remedy: "Set `metrics` to this node's own address. If `@ID` lines select that address, write the host name in \
+                         them as `hostname -s` prints it.",
+            },
+            Self::UnknownNodeName => Definition {
+                name: "unknown-node-name",
+                title: "a name in the `@ID` lines matches no node",
+                explanation: "No `@ID` or `@^ID` line has this node's name, and the lines have more names than `nodes` lists \
+                              other nodes. A name is probably mistyped, or was changed in only some lines, so a node gets \
+                              the wrong settings.",
+                remedy: "Write the host names in all those lines as `hostname -s` prints them. If the file also serves other \
+                         clusters, use `--allow unknown-node-name`.",
+            },
+            Self::VipOffLink => Definition {
+                name: "vip-off-link",
+                title: "a VIP with a client probe is not on the link of its interface",
+                explanation: "The VIP is in no subnet of its interface, and the route to it is missing or uses a gateway or \
+                              another interface. The `client_probe` then fails on this node, or does not test that link. A \
+                              VIP with the prefix /32 or /128 may be behind a gateway.",
+                remedy: "Correct the VIP or `interface`. If the node has no IPv6 address, remove the IPv6 VIP and its \
+                         `client_probe`. If the VIP is right, add a route to its subnet through the interface, or give a \
+                         routed VIP the prefix /32 or /128.",
+            },
+            Self::VipPrefixDiffers => Definition {
+                name: "vip-prefix-differs",
+                title: "a VIP with a client probe has another prefix length than its subnet",
+                explanation: "The kernel adds a route for the prefix of a VIP. With a shorter prefix, the master cannot answer \
+                              the clients in that range that are behind a router. With a longer one, its own connections \
+                              can use the VIP as their source, and break at a failover.",
+                remedy: "On all nodes, give the VIP the prefix length of the node's own address, or /32, or /128 for IPv6.",
             },
             Self::NoVip => Definition {
                 name: "no-vip",

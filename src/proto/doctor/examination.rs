@@ -15,6 +15,7 @@ use super::directors::{Directors, LoopCandidates};
 use super::local_vips::LocalVips;
 use super::observation::{Check, Observation, Skipped};
 use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
+use super::probed_vips::ProbedVips;
 use super::reply_routes::ReplyRoutes;
 use super::report::{Finding, InstanceReport, Report, ServerFinding, Unchecked};
 use super::routers::{self, Members};
@@ -92,6 +93,7 @@ impl<'a> Examination<'a> {
             routes.extend(SubnetRoutes { target, subnets: &subnets, interfaces: self.interfaces }.queries());
             routes.extend(ReplyRoutes { target, subnets: &subnets, interfaces: self.interfaces }.queries());
             routes.extend(LocalVips { target, interfaces: self.interfaces }.queries());
+            routes.extend(self.probed_vips(target, &subnets).queries());
         }
 
         Plan {
@@ -312,11 +314,18 @@ impl<'a> Examination<'a> {
         report
             .findings
             .extend(ReplyRoutes { target, subnets, interfaces: self.interfaces }.finding(observation));
+        self.probed_vips(target, subnets).add_to(report, observation);
         let own_table = &self.model.global.firewall.name;
         ArpFlux { target, observation, interfaces: self.interfaces, own_table, shell: *shell }.add_to(report);
         // On a backup, the service may bind to the VIP after a failover.
         report.notes.extend(services.unreachable_note(target, subnets).filter(|_| holds_vip));
-        report.notes.extend(subnets.note(target));
+        if !report.has_finding(Code::VipOffLink) {
+            report.notes.extend(subnets.note(target));
+        }
+    }
+
+    fn probed_vips<'s>(&'s self, target: &'s Target<'s>, subnets: &'s Subnets) -> ProbedVips<'s> {
+        ProbedVips { model: self.model, target, subnets, interfaces: self.interfaces }
     }
 
     fn diagnose_forwarding(&self, observation: &Observation, shell: Shell<'_>, report: &mut Report) {

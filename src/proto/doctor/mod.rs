@@ -18,12 +18,14 @@ mod examination;
 mod firewall;
 mod firewalld;
 mod forwarding;
+mod identity;
 mod local_vips;
 mod mismatch;
 mod nat_replies;
 mod observation;
 mod plan;
 mod ports;
+mod probed_vips;
 pub mod relations;
 mod reply_routes;
 mod report;
@@ -45,6 +47,7 @@ pub use daemon::{DaemonProblem, DaemonVerdict, DaemonView};
 pub use difference::Difference;
 pub use examination::Examination;
 pub use firewalld::{Firewalld, Zones};
+pub use identity::Identity;
 pub use observation::{
     BalancerObservation, Chain, Check, ConnectionSummary, ConntrackUsage, Counters, EndpointTests, Firewall,
     Hook, LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,

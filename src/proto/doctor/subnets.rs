@@ -68,7 +68,8 @@ impl Subnets {
         })
     }
 
-    fn beside(&self, vip: &VipProbe) -> &[Prefix] {
+    /// Returns this node's addresses on the interface of `vip`, in its family.
+    pub(super) fn beside(&self, vip: &VipProbe) -> &[Prefix] {
         self.0.get(&(vip.interface, Family::of(vip.address))).map_or(&[], Vec::as_slice)
     }
 }

@@ -8,5 +8,6 @@ mod host_network;
 mod memory;
 mod migration;
 mod other_software;
+mod shared_file;
 mod side_effects;
 mod site;
