@@ -109,9 +109,8 @@ fn client_probes<'a>(
             ClientProbeState::Inherited(None) => "no run has succeeded since the last outage".to_owned(),
             ClientProbeState::Inherited(Some(failure)) => format!("still failing: {}", failure.text),
         };
-        if let Some(vip) = probe.skipped_vip {
-            detail +=
-                &format!("; the probe of {vip} is paused, because the master does not have that VIP yet");
+        for line in &probe.skipped {
+            detail += &format!("; the probe of {} is paused, because {}", line.address, line.reason);
         }
         let (state, since) = ((&probe.state).into(), cache.clock().at(probe.since));
         probes.push(ClientProbe { name: instance.name.clone(), state, since, detail });

@@ -25,7 +25,7 @@ pub struct HeardMaster {
     pub adverts_received: u64,
 }
 
-/// Why a client probe does not run.
+/// Why a client probe, or one of its lines, does not run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PauseReason {
     HoldsVip,
@@ -69,6 +69,16 @@ impl fmt::Display for PauseReason {
     }
 }
 
+/// A `client_probe` line that does not run, while the instance's other lines may.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkippedLine {
+    /// The index among the instance's lines.
+    pub position: usize,
+    /// The destination to which `reason` applies.
+    pub address: IpAddr,
+    pub reason: PauseReason,
+}
+
 /// What a client probe currently shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClientProbeState {
@@ -90,8 +100,8 @@ pub struct ClientProbeStatus {
     pub since: Instant,
     /// When the last run began that the current master has answered.
     pub answered_run: Option<Instant>,
-    /// A VIP whose lines are skipped while the others run, because the master does not have it yet.
-    pub skipped_vip: Option<IpAddr>,
+    /// The lines that are left out while the others run.
+    pub skipped: Vec<SkippedLine>,
     pub last_outage: Option<ProbeOutage>,
     /// Whether the probe has run without a pause since the current master replaced another one.
     pub follows_move: bool,
@@ -189,10 +199,15 @@ impl ClientProbeMonitor {
 
     /// Discards the runs so far, because a reload has changed the probe.
     pub fn restart(&mut self, now: Instant, timing: ClientProbeTiming) {
-        self.enter(now, self.undecided(now, None));
+        self.discard_runs(now);
         self.timing = timing;
-        self.observation = None;
         self.resumes_until = None;
+    }
+
+    /// Discards the runs so far, including those in progress. The next ones count as they do after a pause.
+    pub fn discard_runs(&mut self, now: Instant) {
+        self.enter(now, self.undecided(now, None));
+        self.observation = None;
     }
 
     /// Records that this process continues the work of an earlier one, as after an upgrade, so the master has not changed.
@@ -358,7 +373,7 @@ impl ClientProbeMonitor {
 
         let since = if state == self.state { self.since } else { now };
         let last_outage = self.last_outage_in(now, &state);
-        ClientProbeStatus { state, since, answered_run, skipped_vip: None, last_outage, follows_move }
+        ClientProbeStatus { state, since, answered_run, skipped: Vec::new(), last_outage, follows_move }
     }
 
     fn waits_for_master(&self) -> bool {

@@ -15,6 +15,7 @@ mod script;
 pub use address_table::LinkAddress;
 pub use client_probe::{
     ClientProbeMonitor, ClientProbeState, ClientProbeStatus, HeardMaster, PauseReason, ProbeOutage,
+    SkippedLine,
 };
 pub use client_run::{ClientFailure, ClientRun, FailureKind, Flow, FlowProtocol};
 pub use file::{Effect, effect_of_file, number_in_file};

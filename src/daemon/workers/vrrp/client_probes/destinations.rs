@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use vrrpd_model::config::{ClientProbe, ProbeEndpoint, ProbeHost, VipIndex, VrrpInstance};
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::Engine;
-use vrrpd_proto::track::{Interfaces, PauseReason};
+use vrrpd_proto::track::{Interfaces, PauseReason, SkippedLine};
 use vrrpd_proto::vrrp::Instance;
 use vrrpd_sys::kernel::{SelectedRoute, neighbor_cache, route_to};
 
@@ -35,21 +35,28 @@ impl Route {
         self.address.is_ipv6()
     }
 
-    pub(super) fn is_among(&self, lines: &[SkippedLine]) -> bool {
-        lines.iter().any(|line| line.position == self.line)
-    }
-
     /// Makes the next run begin with an ARP request or a neighbor solicitation.
     pub(super) fn forget_neighbor(&self) {
         neighbor_cache::forget(self.interface, self.address);
     }
 }
 
-/// A line that does not run, because the master need not have its VIP.
-#[derive(Clone, Copy)]
-pub(super) struct SkippedLine {
-    pub(super) position: usize,
-    pub(super) vip: IpAddr,
+/// The lines of one run. At least one of them is not skipped.
+pub(super) struct Selection {
+    /// The routes of the lines that run.
+    pub(super) routes: Vec<Route>,
+    pub(super) skipped: Vec<SkippedLine>,
+}
+
+impl Selection {
+    /// Returns the reason for a pause if no line is left.
+    fn new(mut routes: Vec<Route>, skipped: Vec<SkippedLine>) -> Result<Self, PauseReason> {
+        routes.retain(|route| skipped.iter().all(|line| line.position != route.line));
+        match skipped.first() {
+            Some(line) if routes.is_empty() => Err(line.reason.clone()),
+            _ => Ok(Self { routes, skipped }),
+        }
+    }
 }
 
 impl Destinations {
@@ -62,7 +69,8 @@ impl Destinations {
         let mut foreign = Vec::new();
         for (position, probe) in client_probe.probes.iter().enumerate() {
             if let Some(found) = vips.foreign_vip(&client_probe.instance, probe) {
-                foreign.push(SkippedLine { position, vip: found.vip });
+                let reason = PauseReason::ForeignVip(found.vip);
+                foreign.push(SkippedLine { position, address: found.vip, reason });
             }
         }
 
@@ -74,15 +82,6 @@ impl Destinations {
         }
     }
 
-    /// Returns the number of lines that can run.
-    pub(super) fn line_count(&self) -> usize {
-        self.lines.len() - self.foreign.len()
-    }
-
-    pub(super) fn foreign_lines(&self) -> &[SkippedLine] {
-        &self.foreign
-    }
-
     /// Records that the destinations of all lines but the `skipped` ones are in service.
     pub(super) fn record_service(&mut self, skipped: &[SkippedLine]) {
         for (position, hosts) in self.lines.iter().enumerate() {
@@ -92,43 +91,62 @@ impl Destinations {
         }
     }
 
-    /// Returns the route of each destination, or why a result would not be that of a client.
-    pub(super) fn routes(&self, settings: &VrrpInstance, engine: &Engine) -> Result<Vec<Route>, PauseReason> {
+    /// Selects the lines that this node can send to the master, or returns why a result would not be that of a client.
+    pub(super) fn routable_lines(
+        &self,
+        settings: &VrrpInstance,
+        engine: &Engine,
+    ) -> Result<Selection, PauseReason> {
         if let Some(endpoint) = &self.balanced {
             return Err(PauseReason::VirtualServer(endpoint.clone()));
         }
-        if self.line_count() == 0
-            && let Some(line) = self.foreign.first()
+        let interfaces = engine.view().interfaces();
+        if let Some(link) = settings.interface.as_ref().and_then(|name| interfaces.by_name(name))
+            && !link.up
         {
-            return Err(PauseReason::ForeignVip(line.vip));
+            return Err(PauseReason::InterfaceDown(link.name.clone()));
         }
 
         let mut routes = Vec::new();
-        for (line, hosts) in self.lines.iter().enumerate() {
-            if self.foreign.iter().any(|foreign| foreign.position == line) {
+        let mut skipped = Vec::new();
+        'lines: for (position, hosts) in self.lines.iter().enumerate() {
+            if let Some(line) = self.foreign.iter().find(|line| line.position == position) {
+                skipped.push(line.clone());
                 continue;
             }
             for host in hosts {
                 for &address in host.addresses() {
-                    let interface = check_route(address, host, settings, engine.view().interfaces())?;
-                    routes.push(Route { line, address, interface });
+                    match check_route(address, host, settings, interfaces) {
+                        Ok(interface) => routes.push(Route { line: position, address, interface }),
+                        // This node may be answering the clients too, so the other lines must not verify the master.
+                        Err(reason @ PauseReason::LocalAddress(_)) => return Err(reason),
+                        Err(reason) => {
+                            skipped.push(SkippedLine { position, address, reason });
+                            continue 'lines;
+                        }
+                    }
                 }
             }
         }
-        Ok(routes)
+        Selection::new(routes, skipped)
     }
 
-    /// Returns the lines that probe only VIPs which the master does not have yet, as when the backups are edited first.
-    pub(super) fn lines_of_new_vips(&self, routes: &[Route], instance: &Instance) -> Vec<SkippedLine> {
-        let mut skipped = Vec::new();
+    /// Also skips the lines that probe only VIPs which the master does not have yet, as when the backups are edited first.
+    pub(super) fn without_new_vips(
+        &self,
+        routable: Selection,
+        instance: &Instance,
+    ) -> Result<Selection, PauseReason> {
+        let Selection { routes, mut skipped } = routable;
         for of_line in routes.chunk_by(|one, next| one.line == next.line) {
             if let [first, ..] = of_line
                 && of_line.iter().all(|route| self.is_new_vip(route, instance))
             {
-                skipped.push(SkippedLine { position: first.line, vip: first.address });
+                let reason = PauseReason::NewVip(first.address);
+                skipped.push(SkippedLine { position: first.line, address: first.address, reason });
             }
         }
-        skipped
+        Selection::new(routes, skipped)
     }
 
     fn is_new_vip(&self, route: &Route, instance: &Instance) -> bool {

@@ -5,10 +5,12 @@ use std::time::Duration;
 use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Engine;
-use vrrpd_proto::track::{ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey};
+use vrrpd_proto::track::{
+    ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey, SkippedLine,
+};
 use vrrpd_proto::vrrp::{Adverts, Instance, Reason};
 
-use super::destinations::{Destinations, SkippedLine};
+use super::destinations::{Destinations, Selection};
 use super::nat_check::CheckedRun;
 use crate::daemon::ipc::probes::{ClientRunRequest, key_of};
 
@@ -49,9 +51,12 @@ impl Entry {
         previous: Option<Self>,
     ) -> Self {
         let (key, timing) = (key_of(client_probe), client_probe.timing);
+        let mut skipped = Vec::new();
         let (monitor, destinations, phase) = match previous {
             Some(mut previous) => {
-                if previous.key != key {
+                if previous.key == key {
+                    skipped = previous.skipped;
+                } else {
                     previous.monitor.restart(now, timing);
                 }
                 (previous.monitor, Some(previous.destinations), previous.phase)
@@ -59,7 +64,7 @@ impl Entry {
             None => (ClientProbeMonitor::new(now, timing), None, Phase::Periodic),
         };
         let destinations = Destinations::new(client_probe, engine, vips, destinations);
-        Self { key, period: timing.period(), position, destinations, skipped: Vec::new(), phase, monitor }
+        Self { key, period: timing.period(), position, destinations, skipped, phase, monitor }
     }
 
     pub(super) fn key(&self) -> ProbeKey {
@@ -122,8 +127,7 @@ impl Entry {
         match self.prepare_run(now, engine, phase) {
             Ok(master) => {
                 self.monitor.observe(now, master);
-                let skipped = self.skipped.iter().chain(self.destinations.foreign_lines());
-                Some(ClientRunRequest::new(self.key, skipped.map(|line| line.position)))
+                Some(ClientRunRequest::new(self.key, self.skipped.iter().map(|line| line.position)))
             }
             Err(reason) => {
                 self.pause(now, reason);
@@ -145,16 +149,12 @@ impl Entry {
     ) -> Result<HeardMaster, PauseReason> {
         let instance = self.instance(engine)?;
         let master = heard_master(now, instance)?;
-        let routes = self.destinations.routes(instance.settings(), engine)?;
-        self.skipped = self.destinations.lines_of_new_vips(&routes, instance);
-        if self.skipped.len() == self.destinations.line_count()
-            && let Some(line) = self.skipped.first()
-        {
-            return Err(PauseReason::NewVip(line.vip));
-        }
+        let routable = self.look_up_routes(now, instance, engine)?;
+        let selection = self.destinations.without_new_vips(routable, instance)?;
+        self.skipped = selection.skipped;
 
         let has_own_interface = instance.settings().own_interfaces().next().is_some();
-        for route in routes.iter().filter(|route| !route.is_among(&self.skipped)) {
+        for route in &selection.routes {
             // The cache may have an earlier master, whose successor's announcement is late or was ignored.
             let may_be_outdated = phase == Phase::FirstOfNewMaster;
             // This node's VMAC interface takes the master's solicitations, because it has their source MAC address.
@@ -172,7 +172,7 @@ impl Entry {
             Ok(master) => master,
             Err(reason) => return self.pause(now, reason),
         };
-        // The run began before the change of master, or before the probe paused.
+        // The run began before the change of master or of a route, or before the probe paused.
         if !self.monitor.is_running() {
             return;
         }
@@ -186,11 +186,28 @@ impl Entry {
         }
     }
 
-    fn reachable_master(&self, now: Instant, engine: &Engine) -> Result<HeardMaster, PauseReason> {
+    fn reachable_master(&mut self, now: Instant, engine: &Engine) -> Result<HeardMaster, PauseReason> {
         let instance = self.instance(engine)?;
         let master = heard_master(now, instance)?;
-        self.destinations.routes(instance.settings(), engine)?;
+        self.look_up_routes(now, instance, engine)?;
         Ok(master)
+    }
+
+    /// Returns the lines that have a route. If they have changed, this discards the runs so far: a failure may be due to
+    /// the lost route, and the network behind a new route may not be ready yet.
+    fn look_up_routes(
+        &mut self,
+        now: Instant,
+        instance: &Instance,
+        engine: &Engine,
+    ) -> Result<Selection, PauseReason> {
+        let routable = self.destinations.routable_lines(instance.settings(), engine)?;
+        let before = self.skipped.iter().filter(|line| !matches!(line.reason, PauseReason::NewVip(_)));
+        if self.monitor.is_running() && !before.eq(&routable.skipped) {
+            self.monitor.discard_runs(now);
+            self.skipped.clone_from(&routable.skipped);
+        }
+        Ok(routable)
     }
 
     fn instance<'e>(&self, engine: &'e Engine) -> Result<&'e Instance, PauseReason> {
@@ -206,8 +223,10 @@ impl Entry {
     }
 
     pub(super) fn status(&self, now: Instant, instance: &Instance) -> ClientProbeStatus {
-        let skipped_vip = self.skipped.first().map(|line| line.vip);
-        ClientProbeStatus { skipped_vip, ..self.monitor.status(now, heard_master(now, instance)) }
+        ClientProbeStatus {
+            skipped: self.skipped.clone(),
+            ..self.monitor.status(now, heard_master(now, instance))
+        }
     }
 }
 

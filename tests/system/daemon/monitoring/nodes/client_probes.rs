@@ -212,6 +212,70 @@ fn the_probe_pauses_while_its_result_would_not_be_that_of_a_client() {
     wait_for_status(&site, &backup, "web is served by lb1 (verified by lb2)");
 }
 
+/// Returns the lines for an additional IPv6 VIP, and for a probe of each VIP with `options`.
+fn dual_stack_lines(options: &str) -> String {
+    format!(
+        "virtual_ipaddress_excluded {{\n2001:db8::100/64 preferred_lft 0\n}}\n\
+         client_probe http://[2001:db8::100]/ {options}\nclient_probe http://10.0.0.100/ {options}"
+    )
+}
+
+#[test]
+fn a_line_without_a_route_is_skipped_while_the_others_verify_and_fail_over() {
+    let site = Site::new(2);
+    let servers = [1, 2].map(|number| Server::start(&site, number));
+    let lines = dual_stack_lines("interval 0.5 timeout 1.5 failover");
+    let nodes = [1, 2].map(|number| {
+        site.lab.host(number).ip(&format!("address delete 2001:db8::{number}/64 dev eth0"));
+        site.start(number, &site.configuration(number, "", &lines))
+    });
+    let skipped =
+        "succeeded; the probe of 2001:db8::100 is paused, because this node has no route to 2001:db8::100";
+    wait_for_status(&site, &nodes[1], skipped);
+    wait_for_status(&site, &nodes[0], "web is served by lb1 (verified by lb2)");
+
+    servers[0].respond_with(UNHEALTHY);
+    wait_for_status(&site, &nodes[0], "web is served by lb2 (verified by lb1)");
+    wait_for_status(&site, &nodes[0], skipped);
+}
+
+#[test]
+fn a_route_that_disappears_or_appears_is_no_failure_of_the_master() {
+    let site = Site::new(2);
+    let _server = Server::start(&site, 1);
+    let lines = dual_stack_lines("interval 2 timeout 1.5 fall 1");
+    let [_master, backup] = [1, 2].map(|number| site.start(number, &site.configuration(number, "", &lines)));
+    let status = || run_command(&backup, &["status"]).1;
+    let wait_for_both_lines = || {
+        site.lab.wait(LIMIT, "both lines pass", || {
+            let status = status();
+            status.contains("verified by lb2") && !status.contains("paused")
+        })
+    };
+    wait_for_both_lines();
+
+    // From now on the IPv6 line times out, so the route disappears during a run.
+    let host = site.lab.host(2);
+    host.output(
+        "nft add table ip6 block ; add chain ip6 block out { type filter hook output priority 0 ; } ; \
+         add rule ip6 block out tcp dport 80 drop",
+    );
+    site.lab.wait(LIMIT, "a run is in progress", || !host.output("ss -6Htn state syn-sent").is_empty());
+    host.ip("route add unreachable 2001:db8::100");
+    site.lab.wait(LIMIT, "the IPv4 line passes alone", || {
+        let status = status();
+        assert!(!status.contains("timed out"), "{status}");
+        status.contains("succeeded; the probe of 2001:db8::100 is paused")
+    });
+
+    // The route returns before the network behind it works.
+    host.ip("route delete unreachable 2001:db8::100");
+    wait_for_status(&site, &backup, "not counted yet");
+    site.lab.assert_holds(Duration::from_secs(3), "no outage is reported", || !status().contains("FAILING"));
+    host.output("nft delete table ip6 block");
+    wait_for_both_lines();
+}
+
 #[test]
 fn the_vip_of_another_instance_verifies_nothing() {
     let site = Site::new(2);
