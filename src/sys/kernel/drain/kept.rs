@@ -10,7 +10,7 @@ use vrrpd_proto::drain::{DrainTarget, SavedDrain};
 use super::local_routes::{RouteTable, remove_kernel_route};
 use super::loopback;
 use crate::kernel::netlink::Requests;
-use crate::kernel::now;
+use crate::kernel::{now, sysctl};
 
 /// The VIPs that this process drains, each with the routing table of its interface.
 #[derive(Debug, Default)]
@@ -48,7 +48,10 @@ impl KeptVips {
     pub fn keep(&mut self, target: &DrainTarget, vips: &[IpAddr], until: Instant) -> io::Result<()> {
         let seconds = (until.since(now()).as_secs_f64().ceil() as u32).max(1);
         let mut requests = Requests::new()?;
-        for &vip in vips {
+        // Without IPv6, the kernel rejects the route of an IPv6 VIP. That VIP has no connections, but the others may.
+        let lacks_ipv6 =
+            vips.iter().any(IpAddr::is_ipv6) && sysctl::is_ipv6_disabled(target.interface_name());
+        for &vip in vips.iter().filter(|vip| vip.is_ipv4() || !lacks_ipv6) {
             let table = RouteTable::new(target.interface(), Family::of(vip));
             let is_first = !self.uses(table);
             self.0.insert(vip, table);

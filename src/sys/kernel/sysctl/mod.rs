@@ -16,7 +16,7 @@ pub(super) use notifications::RpFilterWatch;
 use schedule::Schedule;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
-use vrrpd_model::units::{Family, Instant, LogLimit};
+use vrrpd_model::units::{Family, IfName, Instant, LogLimit};
 
 use crate::kernel::now;
 
@@ -283,6 +283,15 @@ pub fn is_forwarding_off(family: Family) -> bool {
     };
     is_zero(directory.join("all/forwarding")) == Some(true)
         && fs::read_dir(directory).is_ok_and(|interfaces| !interfaces.flatten().any(forwards))
+}
+
+/// Whether IPv6 is disabled on `interface`, or in the whole kernel.
+pub(super) fn is_ipv6_disabled(interface: &IfName) -> bool {
+    match read(&format!("net/ipv6/conf/{interface}/disable_ipv6")) {
+        Ok(value) => value != "0",
+        // A sandbox may hide all sysctls.
+        Err(error) => error.is_absent() && file("net/ipv4/conf").exists(),
+    }
 }
 
 /// Writes a sysctl without verifying the result. Uses netlink if the file cannot be written.
