@@ -75,6 +75,8 @@ impl FailedMove {
         }
 
         let failing_here = format!("a check or another tracked object of {name} is failing on this node");
+        // A check that was failing before the move, as during a long `rise`, has not kept this node from serving.
+        let has_new_failure = unit.before().is_healthy && !latest.is_healthy;
         if unit.direction() == Direction::Away && latest.role != Role::Backup {
             Some(failing_here)
         } else if latest.has_no_master {
@@ -82,9 +84,7 @@ impl FailedMove {
             None
         } else if self.kind == MoveKind::Failover {
             // The peer would preempt a node whose priority has fallen since, and move the VIPs a third time.
-            (unit.before().is_healthy && !latest.is_healthy)
-                .then_some(failing_here)
-                .or_else(|| self.own_error())
+            has_new_failure.then_some(failing_here).or_else(|| self.own_error())
         } else if unit.acts_on_master() {
             Some(format!("a notify script, FIFO or service acts when {name} becomes MASTER"))
         } else if let Some(instance) = unverified_before(unit) {
@@ -94,7 +94,7 @@ impl FailedMove {
             let takes_over = latest.successor.is_some() && latest.successor == unit.before().holder;
             (!takes_over)
                 .then(|| format!("{previous} is not known to be healthy and next in the election of {name}"))
-        } else if !latest.is_healthy {
+        } else if has_new_failure {
             Some(failing_here)
         } else {
             let holder = latest.holder.as_deref().unwrap_or("the new master");

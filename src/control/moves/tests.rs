@@ -140,6 +140,13 @@ fn a_command_is_undone_only_toward_a_good_state() {
 }
 
 #[test]
+fn a_check_that_failed_while_this_node_served_does_not_prevent_the_undo() {
+    let failing = |unit| vec![UnitObservation { is_healthy: false, ..unit }];
+    let (_, text) = run(begin(MoveKind::Switchover, failing(unit("lb1", '+'))), |_| failing(on_hold('-')));
+    assert!(text.contains("The command was undone"), "{text}");
+}
+
+#[test]
 fn an_automatic_switchover_is_undone_whatever_the_priorities_and_scripts() {
     let after = || on_hold('-');
     for (after, end, expected) in [
