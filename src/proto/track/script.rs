@@ -19,6 +19,8 @@ const KILL_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 const STALL_THRESHOLD: Duration = Duration::from_millis(50);
 /// Maximum delay before retrying a track script that could not be started for lack of resources.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How much later than a probe's first run its service may come up, and still count as having been started with vrrpd.
+const STARTUP_RACE_TIME: Duration = Duration::from_secs(1);
 
 /// An operation on a track script that the caller must perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -383,10 +385,18 @@ impl ScriptMonitor {
         has_changed
     }
 
+    /// Whether the probes have only just failed their first run. Had that run come a moment later and passed, it would
+    /// have needed no `rise`.
+    fn is_in_startup_race(&self, now: Instant) -> bool {
+        let has_only_failed = !self.has_ever_passed && !self.is_resumed;
+        self.has_probes() && has_only_failed && now.since(self.since) < STARTUP_RACE_TIME
+    }
+
     /// Applies the result of a run. The first result sets the state at once; later changes need `rise` or
     /// `fall` consecutive results.
     fn record_result(&mut self, result: RunResult) -> bool {
         let success = result.is_success();
+        let skips_rise = self.is_in_startup_race(result.at);
         self.has_ever_passed |= success;
         if !success {
             self.last_failure = Some(result.clone());
@@ -406,7 +416,9 @@ impl ScriptMonitor {
             ScriptState::Unknown | ScriptState::Unproven => (None, 1),
             ScriptState::Up if result.end == RunEnd::NotRun => (Some(true), 1),
             ScriptState::Up => (Some(true), if first { 1 } else { self.settings.fall.get() }),
-            ScriptState::Down => (Some(false), if first { 1 } else { self.settings.rise.get() }),
+            ScriptState::Down => {
+                (Some(false), if first || skips_rise { 1 } else { self.settings.rise.get() })
+            }
         };
         if held == Some(success) {
             self.contrary_results = 0;
@@ -445,7 +457,7 @@ fn logged_reason(result: &RunResult) -> String {
 mod tests {
     use std::num::NonZeroU32;
 
-    use vrrpd_model::config::Test;
+    use vrrpd_model::config::{Probe, ProbeEndpoint, ProbeHost, Test};
 
     use super::*;
 
@@ -695,6 +707,17 @@ mod tests {
             [5, 6].map(|second| probed(&mut check, second, true)),
             [ScriptState::Down, ScriptState::Up]
         );
+    }
+
+    #[test]
+    fn a_probe_needs_no_rise_for_a_service_that_comes_up_just_after_its_first_run() {
+        let probe = Probe::Tcp(ProbeEndpoint { host: ProbeHost::Localhost, port: 80 });
+        for (delay, expected) in [(150, ScriptState::Up), (1000, ScriptState::Down)] {
+            let mut check = check(VrrpScript { test: Test::Probes(vec![probe.clone()]), ..script(200, 2) });
+            assert_eq!(probed(&mut check, 1, false), ScriptState::Down);
+            check.handle_probe_result(RunResult::of_probes(at(1) + Duration::from_millis(delay), None));
+            assert_eq!(check.state(), expected);
+        }
     }
 
     #[test]
