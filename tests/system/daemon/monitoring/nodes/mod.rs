@@ -18,5 +18,6 @@ mod outages;
 mod polling;
 mod probe_options;
 mod reloads;
+mod shipped_pair;
 mod verified_moves;
 mod views;
