@@ -305,15 +305,27 @@ fn a_script_is_untracked_only_if_no_node_refers_to_it() {
 }
 
 #[test]
-fn the_haproxy_pair_has_no_warning_and_is_the_configuration_in_the_readme() {
+fn the_pairs_have_no_warning_with_or_without_ipv6() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let file = root.join("examples/haproxy-pair/keepalived.conf");
     let directory = tempfile::tempdir().unwrap();
-    let output = vrrpd(&directory, "check --cluster --deny warnings").arg(&file).output().unwrap();
-    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    let file = directory.path().join("pair.conf");
+    for pair in ["haproxy", "nginx", "dns"] {
+        let shipped = fs::read_to_string(root.join(format!("examples/{pair}-pair/keepalived.conf"))).unwrap();
+        let without_ipv6: String =
+            shipped.split_inclusive('\n').filter(|line| !line.contains("VIP6")).collect();
+        for text in [shipped, without_ipv6] {
+            fs::write(&file, text).unwrap();
+            let output = vrrpd(&directory, "check --cluster --deny warnings").arg(&file).output().unwrap();
+            assert!(output.status.success() && output.stderr.is_empty(), "{pair}: {output:?}");
+        }
+    }
+}
 
-    let [readme, configuration] =
-        [root.join("README.md"), file].map(|path| fs::read_to_string(path).unwrap());
+#[test]
+fn the_readme_shows_the_configuration_of_the_haproxy_pair() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let [readme, configuration] = ["README.md", "examples/haproxy-pair/keepalived.conf"]
+        .map(|path| fs::read_to_string(root.join(path)).unwrap());
     assert!(readme.contains(&configuration));
 }
 
@@ -322,7 +334,8 @@ fn every_shipped_configuration_passes_without_a_message() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let pattern = format!("{}/examples/**/*.conf", glob::Pattern::escape(root.to_str().unwrap()));
     let mut files: Vec<_> = glob::glob(&pattern).unwrap().map(Result::unwrap).collect();
-    files.retain(|file| !file.parent().unwrap().ends_with("vrrpd.service.d"));
+    // The other files of a pair configure its service and systemd.
+    files.retain(|file| !file.to_str().unwrap().contains("-pair/") || file.ends_with("keepalived.conf"));
     files.push(root.join("keepalived.conf.example"));
     assert!(files.len() >= 10);
     let directory = tempfile::tempdir().unwrap();
