@@ -30,15 +30,17 @@ class Balancer(Machine):
     def problems(self):
         return [problem["code"] for problem in self.status()["health"]["problems"]]
 
+    def states(self):
+        return [instance["state"] for instance in self.status()["instances"]]
+
     def is_drained_backup(self):
-        (instance,) = self.status()["instances"]
-        return instance["state"] == "backup" and "drain" not in instance
+        return all(instance["state"] == "backup" and "drain" not in instance for instance in self.status()["instances"])
 
     def wait_until_drained_backup(self):
         wait_for(f"{self.node.name} is a backup without a drain", self.is_drained_backup)
 
-    def wait_until_healthy(self):
-        wait_for(f"{self.node.name} has no problem", lambda: not self.problems())
+    def wait_until_healthy(self, tolerated=()):
+        wait_for(f"{self.node.name} has no problem", lambda: set(self.problems()).issubset(tolerated))
 
     def patch(self):
         """Follows the steps of the guide's section "Patching each node"."""

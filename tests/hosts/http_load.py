@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import http.server
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -31,10 +32,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
         self.send_header("Content-Length", str(CHUNK_COUNT * len(CHUNK)))
         self.end_headers()
-        with contextlib.suppress(ConnectionError):
-            for _ in range(CHUNK_COUNT):
-                self.wfile.write(CHUNK)
-                time.sleep(DOWNLOAD_TIME / CHUNK_COUNT)
+        for _ in range(CHUNK_COUNT):
+            self.wfile.write(CHUNK)
+            time.sleep(DOWNLOAD_TIME / CHUNK_COUNT)
 
     def log_message(self, *_):
         pass
@@ -43,10 +43,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 256
 
+    def handle_error(self, request, client_address):
+        # A proxy that fails or gives up closes its connections.
+        if not isinstance(sys.exc_info()[1], ConnectionError):
+            super().handle_error(request, client_address)
+
 
 @contextlib.contextmanager
-def backend():
-    with Server(BACKEND, Handler) as server:
+def backend(address=BACKEND[0]):
+    with Server((address, BACKEND[1]), Handler) as server:
         threading.Thread(target=server.serve_forever).start()
         try:
             yield

@@ -17,6 +17,8 @@ umount /sys/fs/cgroup
 mount --bind /proc/sys/net /proc/sys/net
 mount --rbind -o ro /proc/sys /proc/sys
 mount -t tmpfs -o mode=755 tmpfs /run
+cat /proc/sys/kernel/random/uuid > /run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 mount --mkdir --bind /var/log /run/log  # The journal then outlives the shutdown.
 exec unshare --cgroup sh -ec '
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -98,6 +100,9 @@ class Machine:
         # The network namespace outlives a shutdown, and its sockets must not go on sending.
         self.node.run("ip link set eth0 down; ip address flush dev eth0")
         self.power.close()
+
+    def has_shut_down(self):
+        return self.node.daemons["systemd"].poll() is not None
 
     def shut_down(self):
         """Does what `systemctl reboot` does, but with a signal.

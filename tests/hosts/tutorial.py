@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from machine import REPOSITORY, VIP, Failure, expect, host
 from node import ENVIRONMENT
+from ssh import install_ssh_server
 from systemd_node import ENTER, Machine, disable_all_units
 
 # The only commands that do not run as written, because they need the internet, a compiler or a person.
@@ -31,8 +32,9 @@ REPLACEMENTS = {
 REBOOT = "sudo systemctl reboot"
 
 NODES = {"lb1": ["lb1"], "lb2": ["lb2"], "both nodes": ["lb1", "lb2"], "the client": ["client"]}
-# Output that depends on timing: dates, times, ages, and the progress line of a slow command.
-VARIABLE = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d+ s ago|^Waiting for .*", flags=re.MULTILINE)
+# Output that depends on timing: dates, times, ages, a drain, and the progress line of a slow command.
+VARIABLE = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d+ s ago|, draining .*|forwarding the TCP .*|^Waiting for .*",
+                      flags=re.MULTILINE)
 END_OF_STEP = "end of step\n"
 
 USER = "tutorial"
@@ -44,12 +46,7 @@ useradd --create-home --shell /bin/bash --password '*' {USER}
 echo '{USER} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{USER}
 runuser -u {USER} -- sh -ec 'cd; mkdir .ssh vrrpd; ssh-keygen -q -t ed25519 -N "" -f .ssh/id_ed25519
     echo StrictHostKeyChecking accept-new > .ssh/config'
-dropbearkey -t ed25519 -f /etc/host-key
 """
-SSH_UNITS = {
-    "ssh.socket": "[Socket]\nListenStream=0.0.0.0:22\nAccept=yes\n",
-    "ssh@.service": "[Service]\nExecStart=-/usr/sbin/dropbear -i -r /etc/host-key\nStandardInput=socket\n",
-}
 
 
 @dataclass
@@ -109,8 +106,7 @@ class TutorialNode(Machine):
         node.run(f"hostname {name}; echo {name} > /etc/hostname; echo 127.0.0.1 localhost {name} > /etc/hosts")
         node.run(PREPARE)
         disable_all_units(node)
-        for unit, text in SSH_UNITS.items():
-            node.write(f"/etc/systemd/system/{unit}", text)
+        install_ssh_server(node)
 
     def boot(self):
         super().boot()

@@ -55,13 +55,47 @@ fn snmp_reports_virtual_servers() {
     run(command.args([VRRPD, "snmp.sh"]));
 }
 
-/// The kernel of user-mode Linux cannot drain, so the nodes are containers on an overlay of this host's root.
-#[test]
-fn the_tutorial_works_on_two_hosts_with_systemd() {
+/// Runs a scenario of a script in `tests/hosts`. The kernel of user-mode Linux cannot drain, so the nodes are containers
+/// on an overlay of this host's root.
+fn run_on_hosts(script: &str, scenario: &str) {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let mut command = Command::new("/usr/bin/python3");
-    command.arg("-B").arg(tests.join("hosts/scenarios.py")).arg(VRRPD);
-    run(command.env("PYTHONPATH", tests.join("guest")).env("ROOTFS", "/").env("SCENARIO", "tutorial"));
+    command.arg("-B").arg(tests.join("hosts").join(script)).arg(VRRPD);
+    run(command.env("PYTHONPATH", tests.join("guest")).env("ROOTFS", "/").env("SCENARIO", scenario));
+}
+
+#[test]
+fn the_tutorial_works_on_two_hosts_with_systemd() {
+    run_on_hosts("scenarios.py", "tutorial");
+}
+
+/// The scenarios of `pairs.py`. A pair fails over after 0.3 s, so each scenario needs the whole machine.
+mod pairs {
+    macro_rules! scenarios {
+        ($($name:ident),* $(,)?) => {$(
+            #[test]
+            fn $name() {
+                super::run_on_hosts("pairs.py", concat!("^", stringify!($name), "$"));
+            }
+        )*};
+    }
+
+    scenarios! {
+        haproxy_sample, haproxy_playbook, haproxy_planned_events, haproxy_failures, haproxy_variants,
+        nginx_sample, nginx_playbook, nginx_planned_events, nginx_failures, nginx_variants,
+        dns_sample, dns_playbook, dns_planned_events, dns_failures, dns_variants,
+        haproxy_details, interrupted_playbook, conversion,
+    }
+}
+
+#[test]
+fn the_playbook_passes_ansible_lint() {
+    let playbook = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/ansible/patch.yml");
+    // The linter writes a cache into its working directory and the home directory.
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = Command::new("ansible-lint");
+    command.args(["--offline", "--strict"]).arg(playbook).env("LC_ALL", "C.UTF-8");
+    run(command.current_dir(&directory).env("HOME", directory.path()));
 }
 
 #[test]
