@@ -33,7 +33,7 @@
     - name: Stop if an operator has put this node into maintenance, which the playbook would end
       ansible.builtin.assert:
         that: reasons | difference([patch_reason]) | length == 0
-        fail_msg: Run `vrrpd status` on {{ inventory_hostname }} to see who has begun its maintenance.
+        fail_msg: "{{ inventory_hostname }} is already in maintenance. `vrrpd status` there shows the user and the reason."
         quiet: true
 
     - name: Group the nodes by their roles
