@@ -60,11 +60,9 @@ def expect_quiet_logs(pair):
 
 
 def sample(example, nodes):
-    """The part that CI runs."""
     with running_pair(example, nodes) as pair:
         expect_quiet_logs(pair)
         expect_probe_ends_outage(pair, events.master_loses_backends)
-        pair.expect_no_failure(events.restart_daemons)
 
 
 def playbook(example, nodes):
@@ -77,7 +75,8 @@ def playbook(example, nodes):
 
 def planned_events(example, nodes):
     with running_pair(example, nodes) as pair:
-        for event in events.reboot_backup, events.reboot_master, events.reload_service_in_maintenance:
+        for event in (events.reboot_backup, events.reboot_master, events.restart_daemons,
+                      events.reload_service_in_maintenance):
             pair.expect_no_failure(event)
 
         # The READMEs of the other pairs name what their services close in a reload.
