@@ -49,6 +49,8 @@ impl DrainScope {
     pub const MAX_SECONDS: i64 = 3600;
     /// Limit on the time by which drains delay a shutdown. A node that is stopping is no standby.
     pub const MAX_WAIT_AT_STOP: Duration = Duration::from_secs(20);
+    /// How long a new master's VIPs wait for its forwarding rules. They usually take a few milliseconds.
+    pub const MAX_WAIT_FOR_RULES: Duration = Duration::from_millis(500);
 
     /// Determines the connections of `instance`. `traffic` is what the virtual servers of `model` receive.
     ///

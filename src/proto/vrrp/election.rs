@@ -599,7 +599,8 @@ impl Election {
     fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         parting_advert::send(self, now, Some(peer), out);
         if self.settings.fast_handover {
-            return self.begin_handover(Handover::preemption(now, Some(Successor { peer, interval })), out);
+            let handover = Handover::preemption(&self.settings, now, Some(Successor { peer, interval }));
+            return self.begin_handover(handover, out);
         }
 
         if self.settings.higher_prio_send_advert {

@@ -30,7 +30,7 @@ pub fn offer(election: &mut Election, now: Instant, deadline: Instant, out: &mut
     } else if election.is_master() {
         election.send_resignation(now, out);
         info!(instance = %election.name(), "keeping the VIPs until another node takes over");
-        election.begin_handover(Handover::offer(deadline), out);
+        election.begin_handover(Handover::offer(election.settings(), deadline), out);
     }
 }
 
@@ -40,6 +40,6 @@ pub fn join_overlap(election: &mut Election, now: Instant, out: &mut dyn Effects
         handover.begin_overlap(now);
     } else if election.is_master() {
         parting_advert::send(election, now, None, out);
-        election.begin_handover(Handover::preemption(now, None), out);
+        election.begin_handover(Handover::preemption(election.settings(), now, None), out);
     }
 }

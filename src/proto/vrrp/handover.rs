@@ -6,11 +6,13 @@
 
 use std::time::Duration;
 
-use vrrpd_model::config::GlobalDefs;
+use vrrpd_model::config::{DrainScope, GlobalDefs, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
 use super::state::Peer;
 
+/// The time in which a successor adds and announces the VIPs after its advert.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(50);
 /// The time after the successor's announcement in which requests that were already under way are answered.
 const OVERLAP_AFTER_ANNOUNCEMENT: Duration = Duration::from_millis(5);
 
@@ -36,6 +38,7 @@ pub struct Handover {
     has_successor_resigned: bool,
     /// The end of the wait for a successor, or of the overlap.
     deadline: Instant,
+    longest_overlap: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,31 +52,41 @@ enum Progress {
 }
 
 impl Handover {
-    /// The length of an overlap in which no announcement arrives, as in most cloud networks.
-    pub const MAX_OVERLAP: Duration = Duration::from_millis(50);
     /// The longest wait for a successor at shutdown. It leaves time for the overlap and the removal of the VIPs.
     pub const MAX_WAIT_AT_STOP: Duration =
         GlobalDefs::MAX_HANDOVER_AT_STOP.saturating_sub(Duration::from_millis(150));
 
+    /// Returns the length of an overlap in which no announcement arrives, as in most cloud networks. With
+    /// `drain_connections`, the successor first installs its rules, which takes longer on a busy host.
+    pub fn longest_overlap(settings: &VrrpInstance) -> Duration {
+        match settings.drain_connections {
+            Some(_) => ANNOUNCEMENT_TIMEOUT + DrainScope::MAX_WAIT_FOR_RULES,
+            None => ANNOUNCEMENT_TIMEOUT,
+        }
+    }
+
     /// Begins the wait of a master that has sent priority 0.
-    pub(super) fn offer(deadline: Instant) -> Self {
+    pub(super) fn offer(settings: &VrrpInstance, deadline: Instant) -> Self {
         Self {
             is_offer: true,
             progress: Progress::Waiting,
             successor: None,
             has_successor_resigned: false,
             deadline,
+            longest_overlap: Self::longest_overlap(settings),
         }
     }
 
     /// Begins the overlap of a master that has lost an election.
-    pub(super) fn preemption(now: Instant, successor: Option<Successor>) -> Self {
+    pub(super) fn preemption(settings: &VrrpInstance, now: Instant, successor: Option<Successor>) -> Self {
+        let longest_overlap = Self::longest_overlap(settings);
         Self {
             is_offer: false,
             progress: Progress::Advertised,
             successor,
             has_successor_resigned: false,
-            deadline: now + Self::MAX_OVERLAP,
+            deadline: now + longest_overlap,
+            longest_overlap,
         }
     }
 
@@ -81,7 +94,7 @@ impl Handover {
     pub(super) fn begin_overlap(&mut self, now: Instant) {
         if self.progress == Progress::Waiting {
             self.progress = Progress::Advertised;
-            self.deadline = now + Self::MAX_OVERLAP;
+            self.deadline = now + self.longest_overlap;
         }
     }
 

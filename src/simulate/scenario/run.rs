@@ -194,8 +194,9 @@ fn checks_by_vip(models: &[Model]) -> BTreeMap<IpAddr, BTreeSet<String>> {
 
 /// Returns how long two nodes may hold a VIP on purpose during a handover.
 fn allowed_overlap(models: &[Model]) -> Duration {
-    let has_fast_handover = models.iter().any(|model| model.global.has_fast_handover);
-    if has_fast_handover { Handover::MAX_OVERLAP } else { Duration::ZERO }
+    let instances = models.iter().flat_map(|model| &model.instances);
+    let with_keyword = instances.filter(|instance| instance.fast_handover);
+    with_keyword.map(|instance| Handover::longest_overlap(instance)).max().unwrap_or_default()
 }
 
 /// Starts all nodes on a simulated LAN, applies each transition at its time, and runs until `length` has passed.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_proto::engine::{MoveMethod, OperatorAction, TargetOutcome};
+use vrrpd_simulate::lan::{Flow, LossModel};
 
 use super::harness::client::comparison::{self, Verdict};
 use super::harness::client::loss::SingleLosses;
@@ -127,6 +128,32 @@ fn the_successors_announcement_stands_in_for_its_lost_advert() {
         assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::HandedOver(..)));
         assert_uninterrupted(&cluster, 1);
         assert!(!cluster.record().actions().contains("Entered(Master)"), "{}", cluster.record().actions());
+    }
+}
+
+#[derive(Debug)]
+struct NoAnnouncements;
+
+impl LossModel for NoAnnouncements {
+    fn loses(&mut self, flow: Flow) -> bool {
+        matches!(flow, Flow::Neighbor { .. })
+    }
+}
+
+#[test]
+fn the_overlap_allows_for_the_rules_of_a_drain_until_the_successor_announces_the_vip() {
+    const DRAINING: &str = "fast_handover\n drain_connections 60";
+    for (lines, is_announced, expected) in [(FAST, false, 50), (DRAINING, false, 550), (DRAINING, true, 5)] {
+        let mut cluster = pair(lines, lines);
+        if !is_announced {
+            cluster.lan.network.loss_model = Some(Box::new(NoAnnouncements));
+        }
+        cluster.set_penalty(0, 60);
+        cluster.lan.run_for(secs(3));
+        assert_eq!(cluster.holders(51), [1]);
+
+        let overlap = cluster.record().longest_overlap();
+        assert!((ms(expected)..ms(expected + 5)).contains(&overlap), "{lines}: {overlap:?}");
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use tracing::{error, warn};
 use vrrpd_host::resources::blocking::{self, Task};
-use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Instant};
 use vrrpd_proto::drain::{
     ConnectionCount, CountTarget, DrainEvent, DrainTarget, KernelSupport, OutgoingSignal, SavedDrain,
@@ -23,8 +23,6 @@ use vrrpd_sys::kernel::drain::{
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
-/// How long a new master's VIPs wait for its rules. They usually take a few milliseconds.
-const FORWARDING_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long an old master keeps its VIPs until it drops refusals. The new master may have added them already.
 const REFUSALS_TIMEOUT: Duration = Duration::from_millis(25);
 
@@ -93,7 +91,7 @@ impl DrainExecutor {
                     matches!(change, RuleChange::Forward { .. } | RuleChange::Withhold { .. });
                 let is_awaited = sorts_segments && self.unsupported.is_none();
                 let ticket = firewall.change_drain_rules(instance, change);
-                return is_awaited.then_some((ticket, FORWARDING_TIMEOUT));
+                return is_awaited.then_some((ticket, DrainScope::MAX_WAIT_FOR_RULES));
             }
             DrainStep::Keep { until, .. } if self.rejected == Some((instance, until)) => {}
             DrainStep::Keep { target, vips, until } => {
