@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::ClientProbeTiming;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Failback, OperatorReply, TargetOutcome};
-use vrrpd_proto::track::FailureKind;
+use vrrpd_proto::track::{ClientProbeMonitor, FailureKind};
 use vrrpd_proto::vrrp::AdminState;
 
 use super::failover::Failover;
@@ -248,6 +249,25 @@ fn the_wait_for_a_return_begins_with_the_takeover() {
         let (second, text) =
             run(verification, |second| vec![if second < 4 { unit("lb2", '+') } else { after.clone() }]);
         assert!(second == end && text.contains(expected), "{second} {text}");
+    }
+}
+
+#[test]
+fn a_return_is_undone_although_the_last_polls_are_lost() {
+    let unheard = UnitObservation { successor: None, has_peer_probe: false, ..unit("lb1", '.') };
+    let verification = begin(MoveKind::MaintenanceOff, vec![in_maintenance('+')]);
+    let (_, text) =
+        run(verification, |second| vec![if second < 4 { unit("lb1", '-') } else { unheard.clone() }]);
+    assert!(text.contains("The command was undone"), "{text}");
+}
+
+#[test]
+fn a_verification_without_any_result_takes_as_long_as_notify_drain_expects() {
+    for acts_on_master in [false, true] {
+        let before = UnitObservation { acts_on_master, ..unit("lb1", '+') };
+        let (second, _) = run(begin(MoveKind::Switchover, vec![before]), |_| vec![on_hold('?')]);
+        let expected = ClientProbeMonitor::longest_verification(ClientProbeTiming::default(), acts_on_master);
+        assert_eq!(second, expected.as_secs());
     }
 }
 

@@ -11,8 +11,6 @@ use super::kind::MoveKind;
 use crate::api::Timestamp;
 use crate::nodes::{Evidence, Role, UnitObservation};
 
-/// The time for one more run: after a notify script has had its time, or if no run has ended by the deadline.
-const LAST_RUN_TIME: Duration = Duration::from_secs(2);
 /// Limit on the wait for this node's takeover, which may depend on a lease or on fencing.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -189,8 +187,13 @@ impl WatchedUnit {
     }
 
     fn record(&mut self, at: Instant, mut observed: UnitObservation) {
-        if self.before.has_peer_probe && !observed.has_peer_probe && self.answered_at.is_none() {
+        let has_lost_peer = self.before.has_peer_probe && !observed.has_peer_probe;
+        if has_lost_peer && self.answered_at.is_none() {
             await_lost_observer(&mut observed);
+        }
+        // Lost polls must not prevent the undo. If that node is gone, the undo fails and this one stays MASTER.
+        if has_lost_peer && observed.successor.is_none() {
+            observed.successor.clone_from(&self.latest.successor);
         }
         if self.arrived_at.is_some() {
             keep_earlier_failures(&mut observed, &self.latest);
@@ -229,6 +232,7 @@ impl WatchedUnit {
     }
 
     fn deadline(&self, arrived_at: Instant) -> Instant {
+        const LAST_RUN_TIME: Duration = ClientProbeMonitor::LAST_RUN_TIME;
         let has = |is_match: fn(&Evidence) -> bool| self.latest.evidence().any(is_match);
         let mut time_to_fail = self.latest.time_to_fail.max(LAST_RUN_TIME);
         if has(|evidence| matches!(evidence, Evidence::Awaited(_))) {

@@ -21,8 +21,8 @@ const RESULT_MARGIN: Duration = Duration::from_secs(6);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeardMaster {
     pub address: IpAddr,
-    /// A number that changes with each advert.
-    pub adverts_received: u64,
+    /// A number that changes with each advert. It is `None` if only the master's own, current report shows it.
+    pub adverts_received: Option<u64>,
 }
 
 /// Why a client probe, or one of its lines, does not run.
@@ -168,15 +168,24 @@ struct Streak {
     /// When the first of these runs began.
     began: Instant,
     /// [`HeardMaster::adverts_received`] at the first failure.
-    adverts_received: u64,
+    adverts_received: Option<u64>,
 }
 
 impl ClientProbeMonitor {
     /// How long failures are ignored while a script may be starting the new master's service. The same time applies
     /// after a start or a pause of the observer, whose own network may not be ready.
     pub const STARTUP_TIME: Duration = Duration::from_secs(30);
+    /// The time that a verification allows for one more run: after a notify script has had its time, or if no run has
+    /// ended by the deadline.
+    pub const LAST_RUN_TIME: Duration = Duration::from_secs(2);
     /// The longest pause after which a probe that was failing is still failing.
     pub const SHORT_PAUSE: Duration = Duration::from_secs(60);
+
+    /// Returns how long after a move its verification fails at the latest, if no run succeeds.
+    pub fn longest_verification(timing: ClientProbeTiming, acts_on_master: bool) -> Duration {
+        let startup_time = if acts_on_master { Self::STARTUP_TIME } else { Duration::ZERO };
+        timing.time_to_fail().max(startup_time + Self::LAST_RUN_TIME) + Self::LAST_RUN_TIME
+    }
 
     pub fn new(now: Instant, timing: ClientProbeTiming) -> Self {
         Self {
@@ -448,7 +457,7 @@ impl Observation {
         let streak = self.streak.get_or_insert(Streak { failures: 0, began, adverts_received });
         streak.failures = streak.failures.saturating_add(1);
         // Without a later advert, the master or this node's link may be dead, and a failover is about to follow.
-        let is_master_alive = adverts_received != streak.adverts_received;
+        let is_master_alive = adverts_received.is_none() || adverts_received != streak.adverts_received;
         is_master_alive
             && streak.failures >= timing.fall()
             && began.since(streak.began) >= shortest_outage(timing)
@@ -483,7 +492,7 @@ mod tests {
     }
 
     fn master(host: u8, adverts_received: u64) -> HeardMaster {
-        HeardMaster { address: [192, 0, 2, host].into(), adverts_received }
+        HeardMaster { address: [192, 0, 2, host].into(), adverts_received: Some(adverts_received) }
     }
 
     fn letter(state: &ClientProbeState) -> char {

@@ -16,10 +16,8 @@ use vrrpd_sys::kernel;
 use super::client_probes::ClientProbes;
 use crate::daemon::ipc::state_file::StateWriter;
 
-/// How long after the probe's `fall` runs a move can still be undone.
-const UNDO_MARGIN: Duration = Duration::from_secs(4);
-/// How long after a move it can still be undone if a notify script, a FIFO or a service acts on the change.
-const SLOW_UNDO_TIME: Duration = ClientProbeMonitor::STARTUP_TIME.saturating_add(Duration::from_secs(6));
+/// The time that the undo of a move takes, once its verification has failed.
+const UNDO_MARGIN: Duration = Duration::from_secs(2);
 /// The time that is left to the service for closing its connections. In a short drain, it gets half of the drain.
 const CLOSING_TIME: Duration = Duration::from_secs(10);
 
@@ -57,8 +55,9 @@ impl DrainNotices {
         let acting = model.instances_that_act_on_master();
         let mut undo_times = FxHashMap::default();
         for probe in &model.client_probes {
-            let least = if acting.contains(&probe.instance) { SLOW_UNDO_TIME } else { Duration::ZERO };
-            undo_times.insert(&probe.instance, least.max(probe.timing.time_to_fail() + UNDO_MARGIN));
+            let verification =
+                ClientProbeMonitor::longest_verification(probe.timing, acting.contains(&probe.instance));
+            undo_times.insert(&probe.instance, verification + UNDO_MARGIN);
         }
 
         let mut groups = FxHashMap::default();

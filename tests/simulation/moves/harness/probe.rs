@@ -98,8 +98,8 @@ fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseR
         return Err(PauseReason::HoldsVip);
     }
     if let Adverts::From(address, _) = instance.adverts(now) {
-        return Ok(HeardMaster { address, adverts_received: instance.adverts_heard() });
+        return Ok(HeardMaster { address, adverts_received: Some(instance.adverts_heard()) });
     }
     let address = instance.election().conditions().reported_master.ok_or(PauseReason::NoAdverts)?;
-    Ok(HeardMaster { address, adverts_received: now.since(Instant::ZERO).as_secs() })
+    Ok(HeardMaster { address, adverts_received: None })
 }

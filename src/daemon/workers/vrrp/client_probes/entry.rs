@@ -233,12 +233,11 @@ impl Entry {
 fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseReason> {
     match instance.adverts(now) {
         _ if instance.is_master() => Err(PauseReason::HoldsVip),
-        Adverts::From(address, _) => Ok(HeardMaster { address, adverts_received: instance.adverts_heard() }),
+        Adverts::From(address, _) => {
+            Ok(HeardMaster { address, adverts_received: Some(instance.adverts_heard()) })
+        }
         Adverts::Absent | Adverts::Unknown => match instance.election().conditions().reported_master {
-            // The reports stand in for the adverts, and are renewed more often than the probe runs.
-            Some(address) => {
-                Ok(HeardMaster { address, adverts_received: now.since(Instant::ZERO).as_secs() })
-            }
+            Some(address) => Ok(HeardMaster { address, adverts_received: None }),
             None => Err(PauseReason::NoAdverts),
         },
     }
