@@ -7,8 +7,7 @@ import struct
 import threading
 from functools import partial
 
-from load import repeat_during
-from reboot import CONNECTION_TIMEOUT
+from load import CONNECTION_TIMEOUT, repeat_during
 
 HEADER = struct.Struct("!6H")
 LENGTH = struct.Struct("!H")
@@ -75,4 +74,4 @@ def resolves_without_cache(vip):
 def queries_during(action, vip):
     """Returns, for each kind of query, whether each query was answered."""
     requests = {"udp": partial(resolves_over_udp, vip), "tcp": partial(resolves_over_tcp, vip)}
-    return {kind: [time is not None for time in times] for kind, times in repeat_during(action, requests).items()}
+    return repeat_during(action, requests)

@@ -12,11 +12,10 @@ from balancer import Balancer
 from dns_load import queries_during, resolves_over_udp, resolves_without_cache, upstream_resolver
 from http_load import backend, requests_during
 from machine import HOST, REPOSITORY, VIP, Failure, expect, host, wait_for
+from pair import VIP6, VIPS
 from reboot import request
 from ssh import install_ssh_server
 
-VIP6 = "2001:db8::100"
-VIPS = [VIP, VIP6]
 BACKENDS = ["192.0.2.11", "192.0.2.12"]
 DIRECTORY = "/root/pair"
 CONFIGURATION = "/etc/keepalived/keepalived.conf"

@@ -9,8 +9,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+from load import CONNECTION_INTERVAL, CONNECTION_TIMEOUT
 from machine import HOST
-from reboot import CONNECTION_INTERVAL, CONNECTION_TIMEOUT, connections_during
+from reboot import connections_during
 
 BACKEND = (HOST, 8080)
 # In seconds. The downloads overlap, so several are in progress at every move of the VIP.

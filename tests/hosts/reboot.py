@@ -2,16 +2,12 @@
 
 import socket
 import struct
-import time
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
+from load import CONNECTION_TIMEOUT, repeat_during
 from machine import TIMEOUT, VIP, expect, host, wait_for
 from systemd_node import booted, systemctl
 
-# In seconds. The timeout allows for two retransmissions of a SYN.
-CONNECTION_INTERVAL = 0.02
-CONNECTION_TIMEOUT = 5
 # With or without `fast_handover`, a connection fails if it is open at the instant when HAProxy exits or the VIP moves.
 # The connections are much shorter than their interval, so each of these two events hits at most one.
 CHANCE_FAILURES = 2
@@ -72,14 +68,7 @@ def request(vip=VIP, path="/"):
 
 def connections_during(action, vip=VIP):
     """Opens connections at a steady rate, also while earlier ones wait, until `action` returns."""
-    requests = []
-    with ThreadPoolExecutor(max_workers=int(CONNECTION_TIMEOUT / CONNECTION_INTERVAL)) as pool:
-        running = pool.submit(action)
-        while not running.done():
-            requests.append(pool.submit(request, vip))
-            time.sleep(CONNECTION_INTERVAL)
-    running.result()
-    return [future.result() for future in requests]
+    return repeat_during(action, {vip: lambda: request(vip)})[vip]
 
 
 def wait_for_responder(node):
