@@ -1,6 +1,6 @@
 //! Decides whether a move that no client probe has verified may be undone, and describes the result.
 
-use vrrpd_model::text::quote;
+use vrrpd_model::text::name_argument;
 use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::AdminState;
 
@@ -155,7 +155,7 @@ impl FailedMove {
                 Status::Unanswered => lines.extend(unanswered_instances(unit)),
                 Status::NotMoved => lines.push(format!(
                     "{name}: this node has not taken over, and {state}; `vrrpd why {}` shows the cause",
-                    argument(name)
+                    name_argument(name)
                 )),
                 Status::Lost => lines.push(format!("{name} has moved again before it was verified: {state}")),
                 Status::Open | Status::Dropped | Status::Passed => {}
@@ -171,7 +171,7 @@ impl FailedMove {
         if !matches!(unit.status(), Status::Passed | Status::Unanswered) {
             return None;
         }
-        let (name, latest) = (argument(unit.name()), unit.latest());
+        let (name, latest) = (name_argument(unit.name()), unit.latest());
         let preempts = latest.preempts_at_once && latest.outranks_holder != Some(false);
         let release = format!("`vrrpd switchover --release {name}`");
         let on_holder = format!("{release} on {}", latest.holder.as_deref().unwrap_or("the new master"));
@@ -252,8 +252,4 @@ fn describe_state(unit: &UnitObservation) -> String {
         AdminState::Hold => format!("{master}, and this node does not preempt after its switchover"),
         AdminState::Ordinary | AdminState::Yielding => master,
     }
-}
-
-fn argument(name: &str) -> String {
-    quote(name).as_deref().unwrap_or("NAME").to_owned()
 }

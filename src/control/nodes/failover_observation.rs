@@ -14,7 +14,7 @@ use crate::api::Timestamp;
 pub(crate) struct FailoverObservation {
     /// Set if this node is MASTER, and a probe with `failover` is failing on another node and passing on none.
     pub(crate) outage: Option<Outage>,
-    /// Why `switchover` would be refused, if this node is MASTER.
+    /// Why `switchover` would be refused, if there is an outage.
     pub(crate) refusal: Option<String>,
     /// Whether every probe with `failover` is passing on some node.
     pub(crate) is_passing: bool,
@@ -48,9 +48,10 @@ impl FailoverObservation {
         let first = with_keyword.first()?;
         let cluster = first.cluster();
 
+        let outage = with_keyword.iter().find_map(|member| outage(member, scripts_end));
         let mut observation = Self {
-            outage: with_keyword.iter().find_map(|member| outage(member, scripts_end)),
-            refusal: succession.and_then(Succession::refusal),
+            refusal: outage.as_ref().and(succession).and_then(Succession::refusal),
+            outage,
             is_passing: with_keyword.iter().all(|member| member.is_verified()),
             is_master_unheard: first.own().is_master_unheard,
             ..Self::default()
@@ -69,10 +70,6 @@ impl FailoverObservation {
             observation.reported_master = master.map(|master| cluster.source(master));
         }
         Some(observation)
-    }
-
-    pub(super) fn needs_reports(&self) -> bool {
-        self.is_master_unheard
     }
 }
 

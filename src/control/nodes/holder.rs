@@ -54,6 +54,11 @@ impl<'a> Holder<'a> {
             || has_all_reports && cluster.are_simultaneous(router.members());
         if is_on_none { Self::None } else { Self::Unknown }
     }
+
+    /// Returns the holder's instance, if its node gives a report.
+    pub(super) fn member(self) -> Option<Member<'a>> {
+        if let Self::Node(master) = self { Some(master) } else { None }
+    }
 }
 
 fn sender<'a>(router: &VirtualRouter<'a>, cluster: &Cluster<'_>, address: IpAddr) -> Option<Member<'a>> {

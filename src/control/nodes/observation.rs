@@ -103,7 +103,7 @@ impl UnitObservation {
         let is_by_peer = |evidence: &Evidence| matches!(evidence, Evidence::Answered { is_own: false, .. });
         !self.is_answered()
             || self.evidence().any(is_by_peer)
-            || self.failover.as_ref().is_some_and(FailoverObservation::needs_reports)
+            || self.failover.as_ref().is_some_and(|failover| failover.is_master_unheard)
     }
 }
 

@@ -51,6 +51,7 @@ pub(super) struct OwnMember<'a> {
     member: Member<'a>,
     own: &'a OwnInstance,
     holder: Holder<'a>,
+    observers: Observers<'a>,
     now: Timestamp,
 }
 
@@ -63,7 +64,9 @@ impl<'a> OwnMember<'a> {
     ) -> Option<Self> {
         let member = cluster.local_member(router)?;
         let own = own.get(&member.report.name)?;
-        Some(Self { cluster, router, member, own, holder: Holder::of(router, cluster), now })
+        let holder = Holder::of(router, cluster);
+        let observers = Observers::of(cluster, router, holder.member());
+        Some(Self { cluster, router, member, own, holder, observers, now })
     }
 
     pub(super) fn cluster(&self) -> &'a Cluster<'a> {
@@ -92,9 +95,8 @@ impl<'a> OwnMember<'a> {
         self.cluster.received_at(peer.node).is_some_and(|at| (self.now.0 - at.0).abs() <= MAX_ACTIONABLE_AGE)
     }
 
-    /// Returns the holder's instance, if its node gives a report.
     fn master(&self) -> Option<Member<'a>> {
-        if let Holder::Node(master) = self.holder { Some(master) } else { None }
+        self.holder.member()
     }
 
     pub(super) fn is_holder(&self, member: Member<'_>) -> bool {
@@ -158,11 +160,11 @@ impl<'a> OwnMember<'a> {
 
     /// Whether the last run of some node's client probe has succeeded.
     pub(super) fn is_verified(&self) -> bool {
-        self.observers().passing().is_some()
+        self.observers.passing().is_some()
     }
 
-    pub(super) fn observers(&self) -> Observers<'a> {
-        Observers::of(self.cluster, self.router, self.master())
+    pub(super) fn observers(&self) -> &Observers<'a> {
+        &self.observers
     }
 
     /// Whether the report of `observer` concerns an earlier master.

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::text::quote;
+use vrrpd_model::text::{name_argument, quote};
 use vrrpd_proto::health::{Code, Failure};
 use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::State;
@@ -161,7 +161,7 @@ impl<'a> VerdictBuilder<'a> {
             };
             let advice = format!(
                 "On {label}, stop the service by hand, and then run `vrrpd service {} cleanup`.",
-                quote(name).as_deref().unwrap_or("NAME")
+                name_argument(name)
             );
             self.add(VipVerdict::MasterFailing, self.finding(kind, [master.node], &text), Some(advice));
         } else if master.report.service_down {

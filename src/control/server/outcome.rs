@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::text::visible;
+use vrrpd_model::text::{name_argument, visible};
 use vrrpd_proto::engine::{
     Abort, CurrentMaster, DegradedPeer, Failback, FailedService, MoveMethod, OperatorReply, ServiceAction,
     ServiceOutcome, ServiceReply, TargetOutcome,
@@ -342,18 +342,18 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Yield) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
-             `nopreempt` or a longer `preempt_delay` takes over only with --release. If this node's firewall drops \
-             the other node's adverts, run `vrrpd maintenance on --force --release {name}`",
-            time.as_secs_f64()
+             `nopreempt` or a longer `preempt_delay` takes over only with --release. {}",
+            time.as_secs_f64(),
+            firewall_remedy(name)
         ),
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Release) => format!(
             "{name}: no node took over, so this node took the VIP back after an interruption of {:.1} s. {CHECK_PEER}",
             time.as_secs_f64()
         ),
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Offer) => format!(
-            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. If this node's \
-             firewall drops the other node's adverts, run `vrrpd maintenance on --force --release {name}`",
-            time.as_secs_f64()
+            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. {}",
+            time.as_secs_f64(),
+            firewall_remedy(name)
         ),
         TargetOutcome::SplitBrain(conflict) => {
             format!(
@@ -551,6 +551,13 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             limit.as_secs()
         )),
     }
+}
+
+fn firewall_remedy(name: &str) -> String {
+    format!(
+        "If this node's firewall drops the other node's adverts, run `vrrpd maintenance on --force --release {}`",
+        name_argument(name)
+    )
 }
 
 #[cfg(test)]

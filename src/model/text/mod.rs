@@ -14,6 +14,6 @@ pub use program::may_contain_arguments;
 pub use redacted::Redacted;
 pub use seconds::seconds;
 pub use secret::Secret;
-pub use shell::quote;
+pub use shell::{name_argument, quote};
 pub use suggest::nearest;
 pub use visible::{visible, visible_path, visible_within};

@@ -12,3 +12,8 @@ pub fn quote(word: &str) -> Option<Cow<'_, str>> {
     }
     (visible(word) == word).then(|| format!("'{}'", word.replace('\'', r"'\''")).into())
 }
+
+/// Quotes the name of an instance, group or service for a suggested command, or returns the placeholder `NAME`.
+pub fn name_argument(name: &str) -> Cow<'_, str> {
+    quote(name).unwrap_or("NAME".into())
+}

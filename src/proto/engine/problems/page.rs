@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::Preemption;
-use vrrpd_model::text::{Redacted, quote};
+use vrrpd_model::text::{Redacted, name_argument};
 use vrrpd_model::units::Instant;
 
 use super::impairments::Impairment;
@@ -224,7 +224,7 @@ impl ProblemView<'_> {
         }
 
         let name = self.name(slot);
-        let argument = quote(name).unwrap_or("NAME".into());
+        let argument = name_argument(name);
         let mut remedy = format!(
             "Repair the service or the firewall on this node, and then run `vrrpd switchover --back {argument}` to end \
              the hold."

@@ -1,7 +1,7 @@
 //! The health problems of the services in a `vrrp_takeover` block.
 
 use vrrpd_model::config::UnmonitoredUnit;
-use vrrpd_model::text::{Redacted, quote};
+use vrrpd_model::text::{Redacted, name_argument};
 use vrrpd_model::units::Instant;
 
 use crate::engine::takeover_status::TakeoverStatus;
@@ -62,7 +62,7 @@ impl ServiceView<'_> {
         let remedy = format!(
             "Repair the service's stop action or raise its `stop_timeout`. Then run `vrrpd service {} cleanup`, \
              which lets the other node take over.",
-            quote(name).as_deref().unwrap_or("NAME")
+            name_argument(name)
         );
         Some(problem.with_severity(Severity::Warning).with_remedy(&remedy))
     }

@@ -109,23 +109,16 @@ impl Destinations {
 
         let mut routes = Vec::new();
         let mut skipped = Vec::new();
-        'lines: for (position, hosts) in self.lines.iter().enumerate() {
+        for (position, hosts) in self.lines.iter().enumerate() {
             if let Some(line) = self.foreign.iter().find(|line| line.position == position) {
                 skipped.push(line.clone());
                 continue;
             }
-            for host in hosts {
-                for &address in host.addresses() {
-                    match check_route(address, host, settings, interfaces) {
-                        Ok(interface) => routes.push(Route { line: position, address, interface }),
-                        // This node may be answering the clients too, so the other lines must not verify the master.
-                        Err(reason @ PauseReason::LocalAddress(_)) => return Err(reason),
-                        Err(reason) => {
-                            skipped.push(SkippedLine { position, address, reason });
-                            continue 'lines;
-                        }
-                    }
-                }
+            match routes_of_line(position, hosts, settings, interfaces) {
+                Ok(of_line) => routes.extend(of_line),
+                // This node may be answering the clients too, so the other lines must not verify the master.
+                Err(SkippedLine { reason: reason @ PauseReason::LocalAddress(_), .. }) => return Err(reason),
+                Err(line) => skipped.push(line),
             }
         }
         Selection::new(routes, skipped)
@@ -161,6 +154,25 @@ impl Destinations {
             None => false,
         }
     }
+}
+
+/// Returns the route to each address of the line at `position`, or the first address that has none.
+fn routes_of_line(
+    position: usize,
+    hosts: &[ProbeHost],
+    settings: &VrrpInstance,
+    interfaces: &Interfaces,
+) -> Result<Vec<Route>, SkippedLine> {
+    let mut routes = Vec::new();
+    for host in hosts {
+        for &address in host.addresses() {
+            match check_route(address, host, settings, interfaces) {
+                Ok(interface) => routes.push(Route { line: position, address, interface }),
+                Err(reason) => return Err(SkippedLine { position, address, reason }),
+            }
+        }
+    }
+    Ok(routes)
 }
 
 /// Checks that packets to `address`, which belongs to `host`, leave this node through a link that works, and returns it.
