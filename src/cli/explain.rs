@@ -27,7 +27,9 @@ pub(super) fn configuration_codes() -> impl Iterator<Item = (&'static str, &'sta
 
 /// Iterates over the codes of health problems, each with its title.
 pub(super) fn health_codes() -> impl Iterator<Item = (&'static str, &'static str)> {
-    Code::ALL.iter().map(|code| (code.as_str(), code.title()))
+    let mut codes: Vec<_> = Code::ALL.iter().map(|code| (code.as_str(), code.title())).collect();
+    codes.sort_unstable();
+    codes.into_iter()
 }
 
 /// Iterates over the codes that `vrrpd doctor` reports, each with its title.

@@ -86,7 +86,7 @@ impl Code {
     ];
 
     pub fn all() -> impl Iterator<Item = Self> + Clone {
-        Self::OF_NETWORK.into_iter().chain(Difference::ALL.map(Self::Migration))
+        Self::OF_NETWORK.into_iter().chain(Difference::ALL.iter().copied().map(Self::Migration))
     }
 
     /// Returns the name used in the output and by `--allow`. It never changes.

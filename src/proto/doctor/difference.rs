@@ -1,9 +1,11 @@
 //! The codes for the differences from keepalived that `vrrpd doctor` recognizes in a node's files.
 
+use strum::VariantArray;
+
 use super::definition::Definition;
 
 /// A difference that can affect a migration; see `docs/differences.md`. The most important come first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
 pub enum Difference {
     ForeignSource,
     ScriptNamesKeepalived,
@@ -25,25 +27,7 @@ pub enum Difference {
 }
 
 impl Difference {
-    pub const ALL: [Self; 17] = [
-        Self::ForeignSource,
-        Self::ScriptNamesKeepalived,
-        Self::BothUnitsEnabled,
-        Self::UnitSetting,
-        Self::StrictModeOff,
-        Self::ScriptStartsToRun,
-        Self::ScriptCannotRun,
-        Self::ShortScriptTime,
-        Self::StricterServerCheck,
-        Self::ConfigurationError,
-        Self::IptablesUnused,
-        Self::NotifyWaits,
-        Self::FifoAlerts,
-        Self::ProcessReplaced,
-        Self::ChangeReverted,
-        Self::InitFail,
-        Self::SnmpReadOnly,
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
 
     /// Whether this is still a fault on a node that already runs vrrpd.
     pub fn outlasts_migration(self) -> bool {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 
 /// How serious a health problem is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ impl Severity {
 }
 
 /// The kind of a health problem. [`Code::title`] describes each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, VariantArray)]
 pub enum Code {
     InterfaceDown,
     InstanceFault,
@@ -91,61 +92,7 @@ struct Definition {
 }
 
 impl Code {
-    pub const ALL: &[Self] = &[
-        Self::NoMaster,
-        Self::MasterFailing,
-        Self::ClientProbeFailed,
-        Self::InterfaceDown,
-        Self::InstanceFault,
-        Self::CheckFailed,
-        Self::CheckDisabled,
-        Self::TrackFileFailed,
-        Self::TrackProcessFailed,
-        Self::BfdDown,
-        Self::Flapping,
-        Self::SplitBrain,
-        Self::AdvertsBlocked,
-        Self::AdvertSendFailed,
-        Self::AdvertsMissing,
-        Self::DuplicateAddress,
-        Self::VridMismatch,
-        Self::ConfigMismatch,
-        Self::VipMissing,
-        Self::VipBlocked,
-        Self::DefaultRouteLost,
-        Self::SysctlFailed,
-        Self::ResetUnavailable,
-        Self::DrainUnavailable,
-        Self::NotifyFailed,
-        Self::MailFailed,
-        Self::Maintenance,
-        Self::SwitchoverHold,
-        Self::MoveFailed,
-        Self::FailoverSuspended,
-        Self::EtcdUnavailable,
-        Self::LeaseMissing,
-        Self::FencingPending,
-        Self::FencingUnavailable,
-        Self::ServiceFailed,
-        Self::ServiceStopFailed,
-        Self::ServiceUnmanaged,
-        Self::RealServerDown,
-        Self::RealServerDrained,
-        Self::QuorumLost,
-        Self::IpvsRejected,
-        Self::SyncDaemonFailed,
-        Self::ConfigError,
-        Self::ReloadRejected,
-        Self::ProcessRestarting,
-        Self::ProcessUnresponsive,
-        Self::HistoryUnavailable,
-        Self::StateNotSaved,
-        Self::MetricsUnavailable,
-        Self::NoStandby,
-        Self::MasterUnreachable,
-        Self::ConfigDrift,
-        Self::SyscallBlocked,
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
 
     /// Returns the name used in JSON, metric labels and alert rules. It never changes.
     pub fn as_str(self) -> &'static str {

@@ -6,6 +6,7 @@ use std::collections::btree_map::Entry;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
@@ -15,7 +16,8 @@ use super::{Code, Severity};
 const MAX_CAUSE_LEN: usize = 1024;
 
 /// The type of object that a health problem concerns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum ObjectKind {
     Instance,
     Interface,
@@ -41,23 +43,7 @@ pub enum ObjectKind {
 impl ObjectKind {
     /// Returns the name used in JSON and in metric labels.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Instance => "instance",
-            Self::Interface => "interface",
-            Self::Check => "check",
-            Self::TrackFile => "track_file",
-            Self::TrackProcess => "track_process",
-            Self::BfdSession => "bfd_session",
-            Self::Takeover => "takeover",
-            Self::Service => "service",
-            Self::Node => "node",
-            Self::VirtualServer => "virtual_server",
-            Self::RealServer => "real_server",
-            Self::File => "file",
-            Self::Process => "process",
-            Self::SyncGroup => "sync_group",
-            Self::Route => "route",
-        }
+        self.into()
     }
 }
 

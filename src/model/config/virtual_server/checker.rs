@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strum::{EnumCount, IntoStaticStr, VariantArray};
 
 use crate::config::script::Command;
 use crate::units::IfName;
@@ -141,7 +142,21 @@ impl Default for UdpCheck {
 }
 
 /// Record type that a `DNS_CHECK` or a `dns` probe queries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    Serialize,
+    Deserialize,
+    EnumCount,
+    IntoStaticStr,
+    VariantArray,
+)]
+#[strum(serialize_all = "UPPERCASE")]
 #[allow(missing_docs, reason = "standard DNS record types")]
 pub enum DnsType {
     A,
@@ -158,17 +173,7 @@ pub enum DnsType {
 
 impl DnsType {
     /// All record types that can be queried.
-    pub const ALL: [Self; 9] = [
-        Self::A,
-        Self::Ns,
-        Self::Cname,
-        Self::Soa,
-        Self::Mx,
-        Self::Txt,
-        Self::Aaaa,
-        Self::Rrsig,
-        Self::Dnskey,
-    ];
+    pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().unwrap();
 
     /// Looks up a record type by its name, in any case.
     pub fn from_name(name: &str) -> Option<Self> {
@@ -176,18 +181,8 @@ impl DnsType {
     }
 
     /// Returns the name of the record type, in upper case.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::A => "A",
-            Self::Ns => "NS",
-            Self::Cname => "CNAME",
-            Self::Soa => "SOA",
-            Self::Mx => "MX",
-            Self::Txt => "TXT",
-            Self::Aaaa => "AAAA",
-            Self::Rrsig => "RRSIG",
-            Self::Dnskey => "DNSKEY",
-        }
+    pub fn name(self) -> &'static str {
+        self.into()
     }
 }
 

@@ -211,7 +211,7 @@ fn each_difference_is_reported_at_its_line_and_no_script_runs() {
     assert!(["ran", "fifo"].iter().all(|name| !site.directory.path().join(name).exists()));
 
     let guide = include_str!("../../../../../docs/differences.md");
-    for difference in Difference::ALL {
+    for &difference in Difference::ALL {
         let code = Code::Migration(difference).as_str();
         assert!(site.expected.iter().any(|one| one.starts_with(code)) && guide.contains(code), "{code}");
     }
