@@ -131,7 +131,7 @@ fn wait(
     json: bool,
 ) -> Result<Outcome, ClientError> {
     let goal = match state {
-        "served" => format!("{name} to have a MASTER"),
+        "held" | "served" => format!("{name} to have a MASTER"),
         "verified" => format!("a client probe of {name} to succeed"),
         "settled" => format!("{name} to settle"),
         _ => format!("{name} to become {}", state.to_ascii_uppercase()),

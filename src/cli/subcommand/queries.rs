@@ -70,13 +70,15 @@ pub enum Query {
     },
     /// Wait until an instance reaches a state
     ///
-    /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. `served` means that this node is
-    /// MASTER or receives adverts from a MASTER, whose health checks may be failing.
-    /// `settled` requires `served`, and that all notify scripts
-    /// have finished. The instance must also not be in maintenance, in a switchover hold or in FAULT. A FAULT from a check with
-    /// `selects_role` is allowed.
-    /// `verified` means that a `client_probe` succeeds, on this node or on one in the `nodes` line. The command also waits
-    /// for vrrpd to start, and exits with status 3 if it does not.
+    /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. The command also waits for
+    /// vrrpd to start, and exits with status 3 if vrrpd does not start.
+    ///
+    /// `held` means that this node is MASTER or receives adverts from a MASTER, whose health checks may be failing.
+    /// `served` is a synonym of `held`. `verified` means that a `client_probe` succeeds, on this node or on a node in the
+    /// `nodes` line.
+    ///
+    /// `settled` requires `held`, and that all notify scripts have finished. The instance must also not be in maintenance,
+    /// in a switchover hold or in FAULT. A FAULT from a check with `selects_role` is allowed.
     Wait {
         /// An instance or a sync group
         name: String,

@@ -8,7 +8,7 @@ pub enum WaitCondition {
     /// The instance is in this VRRP state.
     State(InstanceState),
     /// This node is MASTER, or receives adverts from a MASTER.
-    Served,
+    Held,
     /// Some node is MASTER, and this node has no maintenance, switchover or notify script in progress.
     Settled,
     /// A client probe gets an answer from the VIPs.
@@ -16,12 +16,13 @@ pub enum WaitCondition {
 }
 
 impl WaitCondition {
-    /// The names of all conditions that `vrrpd wait` accepts.
-    pub const NAMES: [&'static str; 6] = ["master", "backup", "fault", "served", "settled", "verified"];
+    /// The names of all conditions that `vrrpd wait` accepts. `served` is a synonym of `held`.
+    pub const NAMES: [&'static str; 7] =
+        ["master", "backup", "fault", "held", "served", "settled", "verified"];
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
         match Self::NAMES.into_iter().find(|candidate| *candidate == name)? {
-            "served" => Some(Self::Served),
+            "held" | "served" => Some(Self::Held),
             "settled" => Some(Self::Settled),
             "verified" => Some(Self::Verified),
             state => Some(Self::State(state.to_owned().into())),

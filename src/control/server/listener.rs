@@ -352,7 +352,7 @@ fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -
         && verifications.all(|one| matches!(one, Verification::Verified | Verification::Unverified));
     node.instances.iter().all(|instance| match condition {
         WaitCondition::State(state) => instance.state == *state,
-        WaitCondition::Served => instance.master.is_some(),
+        WaitCondition::Held => instance.master.is_some(),
         WaitCondition::Verified => is_verified,
         WaitCondition::Settled => {
             let is_faulty =
