@@ -4,8 +4,6 @@ use std::io;
 
 use openssl::error::{Error, ErrorStack};
 
-use super::inspection::CertificateDefect;
-
 /// Why a TLS client could not be set up, or why its connection failed.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
@@ -35,6 +33,21 @@ pub enum TlsError {
     /// The connection that carries the TLS session failed.
     #[error(transparent)]
     Transport(#[from] io::Error),
+}
+
+/// Why clients reject a server's certificate, with the remedy.
+#[derive(Debug, thiserror::Error)]
+pub enum CertificateDefect {
+    #[error("the server sent no certificate")]
+    Missing,
+    #[error("the certificate has a malformed date (replace the certificate)")]
+    MalformedDate,
+    #[error("the certificate expired on {0} (renew it, and reload the service)")]
+    Expired(String),
+    #[error("the certificate is not valid until {0} (check the clocks of this node and of the issuer)")]
+    NotYetValid(String),
+    #[error("the certificate is not valid for {server} but for {names} (replace it, or correct `host`)")]
+    OtherName { server: String, names: String },
 }
 
 impl TlsError {

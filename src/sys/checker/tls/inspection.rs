@@ -8,7 +8,7 @@ use openssl::nid::Nid;
 use openssl::x509::{GeneralNameRef, X509Ref};
 use openssl_sys::{X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH};
 
-use super::error::TlsError;
+use super::error::{CertificateDefect, TlsError};
 use super::verification::match_server;
 
 /// Maximum number of a certificate's names in a message.
@@ -21,21 +21,6 @@ const MAX_LISTED_NAMES: usize = 4;
 #[derive(Clone, Debug)]
 pub(in crate::checker) struct Inspection {
     server: Option<String>,
-}
-
-/// Why clients reject a server's certificate, with the remedy.
-#[derive(Debug, thiserror::Error)]
-pub enum CertificateDefect {
-    #[error("the server sent no certificate")]
-    Missing,
-    #[error("the certificate has a malformed date (replace the certificate)")]
-    MalformedDate,
-    #[error("the certificate expired on {0} (renew it, and reload the service)")]
-    Expired(String),
-    #[error("the certificate is not valid until {0} (check the clocks of this node and of the issuer)")]
-    NotYetValid(String),
-    #[error("the certificate is not valid for {server} but for {names} (replace it, or correct `host`)")]
-    OtherName { server: String, names: String },
 }
 
 impl Inspection {

@@ -9,8 +9,8 @@ use openssl::ssl::{self, ErrorCode, SslStream};
 use openssl::x509::X509VerifyResult;
 
 use super::context::TlsContext;
-use super::error::{TlsError, first_reason};
-use super::inspection::{CertificateDefect, Inspection};
+use super::error::{CertificateDefect, TlsError, first_reason};
+use super::inspection::Inspection;
 use super::verification::Verification;
 
 /// The client side of a TLS connection. The caller moves its records to and from the server.

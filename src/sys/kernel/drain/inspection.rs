@@ -11,7 +11,8 @@ use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainTarget, DrainWarning
 
 use super::connection::Connection;
 use super::conntrack::{self, Translated, Translation};
-use super::lookups::{Lookups, Path};
+use super::lookups::Lookups;
+use super::route_cache::Path;
 use super::route_cache::RouteCache;
 use super::sockets;
 use crate::kernel::netlink::Requests;

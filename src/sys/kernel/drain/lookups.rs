@@ -11,22 +11,9 @@ use vrrpd_host::netlink::RouteNetlinkMessage::{GetNeighbour, GetRoute, NewLink, 
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
-use super::route_cache::KnownPaths;
+use super::route_cache::{KnownPaths, Path};
 use crate::kernel::netlink::{Requests, request_link};
 use crate::kernel::{route, sysctl};
-
-/// Where this host sends the packets for an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Path {
-    Local,
-    /// The address is on the link of this interface.
-    OnLink(IfIndex),
-    /// The router with this address, on the link of this interface, gets the packets.
-    Router(IfIndex, IpAddr),
-    NoRoute,
-    /// A route rejects the packets on purpose, as for a banned client, or the lookup has failed.
-    Other,
-}
 
 /// A netlink socket, with the routes that it has looked up.
 pub(super) struct Lookups {

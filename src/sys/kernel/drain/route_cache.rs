@@ -8,9 +8,8 @@ use std::time::Duration;
 use netlink_sys::protocols::NETLINK_ROUTE;
 use netlink_sys::{Socket, SocketAddr};
 use rustc_hash::FxHashMap;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{IfIndex, Instant};
 
-use super::lookups::Path;
 use crate::kernel::now;
 
 /// The kernel does not report every change in time: an IPv6 route, for example, is unused from the moment it expires.
@@ -28,6 +27,19 @@ const GROUPS: [u32; 8] = [
     libc::RTNLGRP_IPV6_RULE,
     libc::RTNLGRP_NEXTHOP,
 ];
+
+/// Where this host sends the packets for an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Path {
+    Local,
+    /// The address is on the link of this interface.
+    OnLink(IfIndex),
+    /// The router with this address, on the link of this interface, gets the packets.
+    Router(IfIndex, IpAddr),
+    NoRoute,
+    /// A route rejects the packets on purpose, as for a banned client, or the lookup has failed.
+    Other,
+}
 
 /// A handle for the routes that the last count has looked up. Its clones share them.
 #[derive(Clone, Default)]

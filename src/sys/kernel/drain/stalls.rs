@@ -15,7 +15,8 @@ use vrrpd_proto::drain::{ConnectionCount, CountTarget, DrainTarget, DrainWarning
 
 use super::connection::Connection;
 use super::flow::Flow;
-use super::lookups::{Lookups, Path};
+use super::lookups::Lookups;
+use super::route_cache::Path;
 use super::route_cache::RouteCache;
 use super::segment_tap::{Arrival, SegmentTap};
 use crate::kernel::netlink::Requests;

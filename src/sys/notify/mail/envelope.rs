@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config as model;
 
 use super::Alert;
-use super::send::{Relay, Timeouts};
+use super::relay::{Relay, Timeouts};
 
 /// The settings that are the same for all email alerts of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::envelope::Mail;
-use super::send::{Timeouts, transact};
+use super::relay::Timeouts;
+use super::send::transact;
 
 /// Sends a mail to a server whose replies are `replies`. Returns the result, and the recipients of the next attempt.
 pub async fn send_mail(recipients: Vec<String>, replies: &[u8]) -> (Result<(), String>, Vec<String>) {

@@ -14,7 +14,8 @@ use vrrpd_model::units::{self, Backoff, LogLimit};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
 use super::envelope::Mail;
-use super::send::{Relay, SendError, send};
+use super::relay::Relay;
+use super::send::{SendError, send};
 use super::{Alert, Envelope};
 use crate::kernel;
 

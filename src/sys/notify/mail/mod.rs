@@ -9,6 +9,7 @@ mod dialogue;
 mod envelope;
 pub mod fuzz;
 mod mailer;
+mod relay;
 mod send;
 
 pub use alert::Alert;

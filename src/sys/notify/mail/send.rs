@@ -15,34 +15,12 @@ use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::dialogue::{Dialogue, Next, UnexpectedReply};
 use super::envelope::Mail;
+use super::relay::{Relay, Timeouts};
 
 /// Maximum length of a reply line. RFC 5321 §4.5.3.1.5 allows 512.
 const MAX_LINE: u64 = 4096;
 /// Maximum number of lines in one SMTP reply.
 const MAX_LINES: usize = 128;
-/// Time that the server gets to confirm the end of a mail's text (RFC 5321 §4.5.3.2.6).
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// An SMTP server, and how long to wait for it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Relay {
-    pub(super) server: MailServer,
-    pub(super) timeouts: Timeouts,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Timeouts {
-    /// For connecting, for sending a command, and for each reply except the confirmation.
-    pub(super) step: Duration,
-    /// For the reply to the mail's text, which a server may first scan.
-    pub(super) confirmation: Duration,
-}
-
-impl Timeouts {
-    pub(super) fn new(step: Duration) -> Self {
-        Self { step, confirmation: step.max(CONFIRMATION_TIMEOUT) }
-    }
-}
 
 /// Why a mail was not accepted.
 #[derive(Debug, thiserror::Error)]

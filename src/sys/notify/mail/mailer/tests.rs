@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use vrrpd_model::config as model;
 
-use super::super::send::Timeouts;
+use super::super::relay::Timeouts;
 use super::*;
 
 /// The server's reply to each command prefix; any other command gets 250.
