@@ -1,6 +1,6 @@
-//! Shows a failover as a client sees it: the service on the master fails, its health check lowers the priority, and the
-//! virtual IP (VIP) moves to the other node and later back. Then the daemon on the master restarts. Finally, a
-//! download survives a switchover.
+//! Shows fast failovers as a client sees them: the master's cable is pulled, its service fails, and its daemon restarts.
+//! Each time, the virtual IP (VIP) moves to the other node and later back. Finally, a download survives a hiccup of the
+//! master and a switchover.
 //!
 //! Run it with `examples/failover.sh`, or with `cargo run --release --example failover`. It needs root or unprivileged
 //! user namespaces, and does not change the network of the host. The download needs root, because recent kernels refuse
@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
 use vrrpd_sys::os::is_in_user_namespace;
 use vrrpd_test_support::command::{exit_code, print_line};
 use vrrpd_test_support::lan::switch::hosts_on_a_switch;
@@ -21,11 +22,13 @@ use vrrpd_test_support::service::{self, Service};
 const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
+/// How long the daemon of the master is paused.
+const HICCUP_TIME: Duration = Duration::from_secs(1);
 /// Timeout for each step of the demonstration.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const DOWNLOAD_PORT: u16 = 8080;
-/// The size of the download, in bytes.
-const DOWNLOAD_SIZE: usize = 2_000_000;
+/// The download is transferred in parts of this many bytes, during and between the events.
+const PART_SIZE: usize = 500_000;
 /// A chunk fits into a socket's default buffer, so that one thread can drive both ends of the download.
 const CHUNK_SIZE: usize = 10_000;
 
@@ -47,13 +50,15 @@ fn configuration(name: &str, priority: u8) -> String {
         }}
         vrrp_script port80 {{
             probe tcp 127.0.0.1:80
-            interval 0.2
+            interval 0.15
             fall 2
             weight -60
         }}
         vrrp_instance web {{
             interface eth0
             virtual_router_id 51
+            version 3
+            advert_int 0.1
             priority {priority}
             @vrrpd client_probe tcp {VIP}:80
             virtual_ipaddress {{
@@ -67,26 +72,33 @@ fn configuration(name: &str, priority: u8) -> String {
 }
 
 fn demonstrate() -> io::Result<()> {
-    let ([host1, host2, client], _switch) = hosts_on_a_switch()?;
+    let ([host1, host2, client], switch) = hosts_on_a_switch()?;
     let directory = tempfile::tempdir()?;
     let keywords =
         if is_in_user_namespace() { "fast_handover" } else { "fast_handover and drain_connections" };
     print_line(&format!(
-        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with {keywords}.\n\
-         Each checks its own service on port 80 every 200ms. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
+        "lb1 (priority 250) and lb2 (priority 240) share the VIP {VIP}, with {keywords}.\n\
+         The master advertises every 100ms, and each node checks its own service on port 80 every 150ms.\n\
+         A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
     ))?;
 
     print_line("1. Both nodes start.")?;
     let service1 = host1.inside(|| Service::start("lb1"))?;
     let _service2 = host2.inside(|| Service::start("lb2"))?;
-    let mut lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
+    let mut lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 250))?;
     request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
-    let mut lb2 = Daemon::start_embedded(&host2, directory.path(), &configuration("lb2", 100))?;
+    let mut lb2 = Daemon::start_embedded(&host2, directory.path(), &configuration("lb2", 240))?;
     wait_until_verified(&lb2)?;
     print_line("   lb1 holds the VIP and answers the client. lb2 verifies that with its client probe.")?;
     print_status("lb2", &lb2)?;
 
-    print_line("2. The service on lb1 stops, so its health check fails.")?;
+    print_line("2. The cable of lb1 is pulled, and then plugged in again.")?;
+    switch.set_carrier(&host1, false)?;
+    print_move("lb2", request_until(&client, "lb2").map_err(|error| lb2.with_log(&error))?)?;
+    switch.set_carrier(&host1, true)?;
+    print_move("lb1", request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?)?;
+
+    print_line("\n3. The service on lb1 stops, so its health check fails.")?;
     drop(service1);
     let outage = request_until(&client, "lb2").map_err(|error| lb2.with_log(&error))?;
     print_move("lb2", outage)?;
@@ -94,12 +106,12 @@ fn demonstrate() -> io::Result<()> {
     print_status("lb1", &lb1)?;
     print_status("lb2", &lb2)?;
 
-    print_line("3. The service on lb1 starts again.")?;
+    print_line("4. The service on lb1 starts again.")?;
     let _service1 = host1.inside(|| Service::start("lb1"))?;
     let outage = request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
     print_move("lb1", outage)?;
 
-    print_line("\n4. vrrpd on lb1 restarts.")?;
+    print_line("\n5. vrrpd on lb1 restarts.")?;
     let mut lb1 = thread::scope(|scope| -> io::Result<_> {
         let requests = scope.spawn(|| {
             print_move("lb2", request_until(&client, "lb2")?)?;
@@ -108,57 +120,97 @@ fn demonstrate() -> io::Result<()> {
         lb1.stop()?;
         // This kills every process on the host, so it must precede the start.
         drop(lb1);
-        let lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
+        let lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 250))?;
         requests.join().expect("the client does not panic").map_err(|error| lb1.with_log(&error))?;
         Ok(lb1)
     })?;
 
     if is_in_user_namespace() {
         print_line(
-            "\nWith sudo, a further step shows the drain, in which a download survives a switchover:\n\
+            "\nWith sudo, two further steps show a download that survives a hiccup and a switchover:\n\
              sudo env \"PATH=$PATH\" \"HOME=$HOME\" examples/failover.sh",
         )?;
     } else {
-        print_line("\n5. The client starts a download from lb1, and lb1 runs `vrrpd switchover web`.")?;
-        switch_over_during_download(&host1, &lb1, &client)
-            .map_err(|error| lb2.with_log(&lb1.with_log(&error)))?;
+        demonstrate_drain(&host1, &lb1, &client).map_err(|error| lb2.with_log(&lb1.with_log(&error)))?;
     }
     lb1.stop()?;
     lb2.stop()
 }
 
-fn switch_over_during_download(host1: &Host, lb1: &Daemon<'_>, client: &Host) -> io::Result<()> {
+fn demonstrate_drain(host1: &Host, lb1: &Daemon<'_>, client: &Host) -> io::Result<()> {
     if run(lb1, &["status", "--json"])?.contains("drain_unavailable") {
         return print_line(
-            "   Skipped: this kernel lacks the nftables features that drain_connections needs.",
+            "\nThis kernel lacks the nftables features that the steps with drain_connections need.",
         );
     }
 
-    let listener = host1.inside(|| TcpListener::bind((Ipv4Addr::UNSPECIFIED, DOWNLOAD_PORT)))?;
-    let mut download = client.inside(|| TcpStream::connect((VIP, DOWNLOAD_PORT)))?;
-    download.set_read_timeout(Some(TIMEOUT))?;
-    let (mut server, _client_address) = listener.accept()?;
-    server.set_nodelay(true)?;
-    transfer(&mut server, &mut download, DOWNLOAD_SIZE / 2)?;
+    print_line(&format!(
+        "\n6. The client starts a download from lb1, whose vrrpd then pauses for {HICCUP_TIME:?}."
+    ))?;
+    let mut download = Download::start(host1, client)?;
+    download.transfer_part("before the hiccup")?;
 
+    let hiccup_end = Instant::now() + HICCUP_TIME;
+    signal_all(host1, Signal::SIGSTOP)?;
+    print_move("lb2", request_until(client, "lb2")?)?;
+    download.transfer_part("during the hiccup")?;
+    thread::sleep(hiccup_end.saturating_duration_since(Instant::now()));
+    signal_all(host1, Signal::SIGCONT)?;
+
+    print_move("lb1", request_until(client, "lb1")?)?;
+    download.transfer_part("after the hiccup")?;
+    print_line("   The download has continued throughout: no connection broke.")?;
+
+    print_line("\n7. During the same download, lb1 runs `vrrpd switchover web`.")?;
+    run(lb1, &["wait", "web", "master"])?;
     run(lb1, &["switchover", "web"])?;
     request_until(client, "lb2")?;
-    print_line("   The VIP moved to lb2, which answers new connections. Half of the download remains.")?;
+    print_line("   The VIP moved to lb2, which answers new connections.")?;
     print_status("lb1", lb1)?;
 
-    transfer(&mut server, &mut download, DOWNLOAD_SIZE / 2)
-        .map_err(|error| io::Error::other(format!("the download broke in the switchover: {error}")))?;
-    print_line(&format!("   The download is complete: {DOWNLOAD_SIZE} bytes from lb1, on one connection."))
+    download.transfer_part("in the switchover")?;
+    print_line(&format!(
+        "   The download is complete: {} bytes from lb1, on one connection.",
+        download.received
+    ))
 }
 
-/// Sends `size` bytes from one end of a connection to the other.
-fn transfer(server: &mut TcpStream, download: &mut TcpStream, size: usize) -> io::Result<()> {
-    let mut chunk = [0; CHUNK_SIZE];
-    for _ in 0..size / CHUNK_SIZE {
-        server.write_all(&chunk)?;
-        download.read_exact(&mut chunk)?;
+/// Sends a signal to all processes of the daemon on `host`.
+fn signal_all(host: &Host, signal: Signal) -> io::Result<()> {
+    for process in host.processes() {
+        kill(process, signal)?;
     }
     Ok(())
+}
+
+/// Both ends of one TCP connection to the VIP.
+struct Download {
+    server: TcpStream,
+    client: TcpStream,
+    received: usize,
+}
+
+impl Download {
+    fn start(master: &Host, client: &Host) -> io::Result<Self> {
+        let listener = master.inside(|| TcpListener::bind((Ipv4Addr::UNSPECIFIED, DOWNLOAD_PORT)))?;
+        let client = client.inside(|| TcpStream::connect((VIP, DOWNLOAD_PORT)))?;
+        client.set_read_timeout(Some(TIMEOUT))?;
+        let (server, _client_address) = listener.accept()?;
+        server.set_nodelay(true)?;
+        Ok(Self { server, client, received: 0 })
+    }
+
+    /// Sends the next part. `when` is for the error message.
+    fn transfer_part(&mut self, when: &str) -> io::Result<()> {
+        let broken = |error| io::Error::other(format!("the download broke {when}: {error}"));
+        let mut chunk = [0; CHUNK_SIZE];
+        for _ in 0..PART_SIZE / CHUNK_SIZE {
+            self.server.write_all(&chunk).map_err(broken)?;
+            self.client.read_exact(&mut chunk).map_err(broken)?;
+            self.received += CHUNK_SIZE;
+        }
+        Ok(())
+    }
 }
 
 fn wait_until_verified(daemon: &Daemon<'_>) -> io::Result<()> {

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Builds vrrpd and shows a failover between two nodes in network namespaces; see failover.rs. It installs nothing,
-# and needs no root where user namespaces are allowed. Only the last step, the drain, needs root.
+# and needs no root where user namespaces are allowed. Only the last two steps, a hiccup and a drain, need root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/setup/common.sh
