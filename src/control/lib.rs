@@ -7,14 +7,18 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod api;
+mod as_json;
+mod bus_path;
 pub mod client;
 mod dbus;
 mod diagnosis;
 mod metrics;
+mod mib;
 pub mod moves;
 pub mod nodes;
 mod privacy;
 mod server;
+mod service;
 mod snmp;
 mod state;
 #[cfg(test)]
@@ -26,11 +30,12 @@ pub use api::{
     ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason, matches_server_name,
 };
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
+pub use moves::outcome_of;
 pub use server::{
-    COMMAND_SOCKET, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery, answer_handover_query,
-    answer_reload_query, observe_vips, outcome_of, read_command, serve, serve_connection, serve_privileged,
-    serve_remote, write_outcome,
+    COMMAND_SOCKET, answer_handover_query, answer_reload_query, observe_vips, read_command, serve,
+    serve_connection, serve_privileged, serve_remote, write_outcome,
 };
+pub use service::{ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery};
 pub use snmp::Agent;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,

@@ -1,6 +1,6 @@
 //! Dispatches a child process to its entry point: VRRP, checker, BFD, control and so on.
 
-use super::process::role::Role;
+use super::subprocess::role::Role;
 use super::supervisor::upgrade::rollback;
 use super::workers::{bfd, checker, config_reader, control, etcd, vrrp};
 use crate::cli::ProgramName;

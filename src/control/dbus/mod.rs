@@ -4,16 +4,12 @@
 
 mod connect;
 mod dispatch;
-mod event;
 mod introspection;
 mod message;
 mod objects;
-mod path;
 mod service;
 mod wire;
 
 pub use connect::{connect, relay};
 pub use dispatch::BusCommand;
-pub(crate) use event::InstanceEvent;
-pub(crate) use path::root;
 pub use service::{BusRequest, serve_bus};

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::path::element;
+use crate::bus_path::element;
 use crate::state::{Identity, InstanceDescription};
 
 /// What a D-Bus object path refers to.
@@ -69,7 +69,7 @@ mod tests {
     use vrrpd_model::units::{AdvertInterval, IfName, Seconds, Vrid};
 
     use super::*;
-    use crate::dbus::root;
+    use crate::bus_path::root;
     use crate::state::Description;
 
     /// Tests that the D-Bus object paths equal those recorded from keepalived 2.4.3.

@@ -13,15 +13,17 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::units::Backoff;
+use vrrpd_proto::vrrp::State;
 
 use super::connect::{LAST_SETUP_SERIAL, read_message};
 use super::dispatch::{BusCommand, DAEMON, Dispatch, INSTANCE, dispatch, state};
-use super::event::InstanceEvent;
 use super::message::{Kind, Message};
 use super::objects::Objects;
-use crate::server::{ControlService, Needs};
+use crate::service::{ControlService, InstanceEvent, Needs};
 use crate::state::{BusSettings, InstanceDescription};
 
+/// keepalived's D-Bus status number for an instance with `notify_deleted` that a reload removed.
+const DELETED: u32 = 97;
 /// A D-Bus connection that lasted at least this long resets the reconnect backoff.
 const STABLE_CONNECTION: Duration = Duration::from_secs(60);
 /// Timeout for one write to the bus.
@@ -193,7 +195,8 @@ impl Connection<'_> {
 
     async fn signal_event(&mut self, event: InstanceEvent) -> io::Result<()> {
         let (identity, number) = match event {
-            InstanceEvent::Removed(identity, number) => (identity, number),
+            InstanceEvent::Removed { identity, reports_deleted: true } => (identity, DELETED),
+            InstanceEvent::Removed { identity, reports_deleted: false } => (identity, state(State::Fault).0),
             InstanceEvent::Entered(identity, entered) => {
                 if self.objects.instance(identity).is_none() {
                     // A reload has just added the instance.

@@ -11,12 +11,12 @@ use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
 use super::failed_move::FailedMove;
 use super::kind::MoveKind;
 use super::layout::Layout;
+use super::outcome::Conclusion;
 use super::records::MoveRecords;
 use super::step::Step;
 use super::verification::{Verdict, Verification, unobserved};
 use crate::api::Outcome;
 use crate::nodes::UnitObservation;
-use crate::server::Conclusion;
 
 /// The pause between two observations while a move waits for a result.
 pub(super) const OBSERVATION_INTERVAL: Duration = Duration::from_millis(50);

@@ -15,12 +15,12 @@ use super::active_move::{ActiveMove, Context, OBSERVATION_INTERVAL};
 use super::kind::MoveKind;
 use super::layout::Layout;
 use super::observations::Observations;
+use super::outcome::{Conclusion, outcome_of};
 use super::peer_checks::{CheckResult, PeerChecks};
 use super::records::{MoveRecords, MoveStatus};
 use super::step::{MoveRequest, Step};
 use crate::api::{Outcome, RefusalReason};
 use crate::nodes::{Outage, SwitchoverAnswer, UnitObservation};
-use crate::server::{Conclusion, outcome_of};
 
 /// How often units with `failover` are observed. A master then knows of a failing probe within a second.
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(800);

@@ -11,6 +11,7 @@ mod kind;
 mod layout;
 mod machine;
 mod observations;
+mod outcome;
 mod peer_checks;
 mod records;
 mod step;
@@ -21,6 +22,7 @@ mod watched_unit;
 
 pub use self::kind::MoveKind;
 pub use self::machine::Moves;
+pub use self::outcome::outcome_of;
 pub use self::peer_checks::POLL_TIMEOUT;
 pub use self::records::{MoveRecords, MoveStatus};
 pub use self::step::{MoveRequest, Step};

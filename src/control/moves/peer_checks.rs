@@ -12,8 +12,8 @@ use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
+use super::outcome::{Conclusion, enters_maintenance, handed_over, named_peers};
 use crate::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
-use crate::server::{Conclusion, enters_maintenance, handed_over, named_peers};
 
 /// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
 pub const POLL_TIMEOUT: Duration = Duration::from_secs(8);

@@ -10,10 +10,10 @@ use vrrpd_proto::vrrp::AdminState;
 
 use super::failover::Failover;
 use super::kind::MoveKind;
+use super::outcome::Conclusion;
 use super::verification::{Verdict, Verification};
 use crate::api::Timestamp;
 use crate::nodes::{Evidence, FailoverObservation, InstanceObservation, Outage, Role, UnitObservation};
-use crate::server::Conclusion;
 
 fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)

@@ -7,10 +7,10 @@ use vrrpd_model::units::Instant;
 
 use super::failed_move::FailedMove;
 use super::kind::MoveKind;
+use super::outcome::Conclusion;
 use super::watched_unit::{Direction, Status, WatchedUnit};
 use crate::api::{MoveState, Outcome};
 use crate::nodes::{Evidence, UnitObservation};
-use crate::server::Conclusion;
 
 /// The shortest time between two requests for a run of this node's probes.
 const RUN_REQUEST_GAP: Duration = Duration::from_secs(1);

@@ -20,7 +20,7 @@ use super::view::{Contact, NodeView};
 /// What the plan of a reload needs to know about the other nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReloadQuery {
-    #[serde(with = "crate::state::as_json")]
+    #[serde(with = "crate::as_json")]
     settings: NodeSettings,
     changed_checks: Vec<String>,
 }

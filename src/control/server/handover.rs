@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use vrrpd_proto::plan::ClusterFacts;
 
-use super::poll::Needs;
-use super::service::ControlService;
 use crate::nodes::{InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
+use crate::service::ControlService;
+use crate::service::Needs;
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 

@@ -17,12 +17,12 @@ use vrrpd_model::config::MetricNames;
 use vrrpd_proto::health::Code;
 
 use super::http::{self, Response};
-use super::limits::{ConnectionGuard, Peer};
-use super::poll::Needs;
 use super::routes::{self, Route};
-use super::service::{ControlService, MAX_REPORT_AGE};
 use crate::api::{self, ErrorBody, ErrorCode, HealthEvent, InstanceState, Node, Verification, WaitCondition};
 use crate::privacy::{Anonymize, Client, Reveal};
+use crate::service::Needs;
+use crate::service::limits::{ConnectionGuard, Peer};
+use crate::service::{ControlService, MAX_REPORT_AGE};
 use crate::{metrics, web};
 
 /// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
@@ -375,28 +375,30 @@ mod tests {
 
     /// Scripts run `vrrpd wait NAME settled` before they take the next node out of service.
     #[test]
-    fn a_served_instance_is_settled_only_without_fault_maintenance_hold_and_notify_scripts() {
-        let served_and_settled = |status, problems| {
+    fn a_held_instance_is_settled_only_without_fault_maintenance_hold_and_notify_scripts() {
+        let held_and_settled = |status, problems| {
             let mut cache = cache_for("vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\n}\n");
             cache.set_statuses(vec![("web".into(), status, Vec::new())]);
             cache.set_problems(problems);
             let node = cache.node(Some("web")).unwrap();
-            ["served", "settled"]
+            ["held", "settled"]
                 .map(|name| is_met(&node, &WaitCondition::from_name(name).unwrap(), &cache.role_faults()))
         };
+        assert_eq!(WaitCondition::from_name("served"), Some(WaitCondition::Held));
+
         let (peer, priority) = ([192, 0, 2, 2].into(), Priority::DEFAULT);
         let backup = || InstanceStatus { master: Some((peer, priority)), ..instance_status(State::Backup) };
-        assert_eq!(served_and_settled(backup(), Vec::new()), [true, true]);
-        assert_eq!(served_and_settled(instance_status(State::Backup), Vec::new()), [false, false]);
+        assert_eq!(held_and_settled(backup(), Vec::new()), [true, true]);
+        assert_eq!(held_and_settled(instance_status(State::Backup), Vec::new()), [false, false]);
         let hold = Problem::new(Code::SwitchoverHold, ObjectKind::Instance, "web", at(1), "held");
-        assert_eq!(served_and_settled(backup(), vec![hold.affecting(["web"])]), [true, false]);
+        assert_eq!(held_and_settled(backup(), vec![hold.affecting(["web"])]), [true, false]);
         let maintenance = AdminOverride { state: AdminState::Maintenance, ..AdminOverride::default() };
         for status in [
             InstanceStatus { is_notifying: true, ..backup() },
             InstanceStatus { admin_override: Some(maintenance), ..backup() },
             InstanceStatus { adverts: Adverts::From(peer, priority), ..instance_status(State::Fault) },
         ] {
-            assert_eq!(served_and_settled(status, Vec::new()), [true, false]);
+            assert_eq!(held_and_settled(status, Vec::new()), [true, false]);
         }
     }
 }

@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, interval, timeout};
 
 use super::message::{HEADER_LEN, Header, Kind, Message, PduIds, Request};
-use super::notifications::{TrapEvent, needs_source_address, notifications};
+use super::notifications::{needs_source_address, notifications};
 use super::resolve::resolve;
 use super::response::{general_error, respond};
-use super::value::Oid;
-use crate::server::{ControlService, Needs};
+use crate::mib::value::Oid;
+use crate::service::{ControlService, Needs, TrapEvent};
 use crate::state::StateCache;
 
 /// Age of the cached status at which an SNMP request triggers a background poll. VRRP states need no poll,

@@ -1,10 +1,10 @@
 //! A property test: any bytes from an AgentX master agent get a well-formed response or none.
 
 use super::message::{HEADER_LEN, Header, Request};
-use super::objects::{Objects, Table};
 use super::response::respond;
-use super::value::Value;
-use super::variable::Variable;
+use crate::mib::objects::{Objects, Table};
+use crate::mib::value::Value;
+use crate::mib::variable::Variable;
 
 /// Decodes `bytes` as an AgentX header and payload, and checks the response.
 ///

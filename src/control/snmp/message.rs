@@ -1,6 +1,6 @@
 //! The AgentX wire format (RFC 2741, section 6): decodes the master agent's PDUs and encodes the subagent's.
 
-use super::value::{Oid, Value};
+use crate::mib::value::{Exception, Oid, Value};
 
 /// Size of the PDU header in bytes.
 pub(super) const HEADER_LEN: usize = 20;
@@ -248,12 +248,4 @@ impl Message {
         self.0[HEADER_LEN - 4..HEADER_LEN].copy_from_slice(&length.to_be_bytes());
         self.0
     }
-}
-
-/// An SNMPv2 exception, which replaces the value in a variable binding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Exception {
-    NoSuchObject = 128,
-    NoSuchInstance = 129,
-    EndOfView = 130,
 }

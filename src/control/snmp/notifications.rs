@@ -6,13 +6,13 @@ use std::collections::HashSet;
 use chrono::{TimeDelta, Utc};
 use vrrpd_model::config::InitialState;
 use vrrpd_model::units::Family;
-use vrrpd_proto::balancer::ServerTransition;
 use vrrpd_proto::vrrp::{RejectReason, RejectedAdvert, State};
 
 use super::resolve::{address, master_reason};
 use super::server_traps::{self, state_change_trap};
 use super::trap::{Notification, router_id};
-use super::value::{VRRP_V2, VRRP_V3, Value, keepalived_oid};
+use crate::mib::value::{VRRP_V2, VRRP_V3, Value, keepalived_oid};
+use crate::service::TrapEvent;
 use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_number};
 
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
@@ -23,24 +23,6 @@ const SHUTDOWN: i32 = 5;
 /// The `VrrpState` value that KEEPALIVED-MIB's traps report when a reload removes an instance with
 /// `notify_deleted`.
 const DELETED: i32 = 6;
-
-/// An event that may cause SNMP traps.
-#[derive(Clone, Debug)]
-pub(crate) enum TrapEvent {
-    /// An instance changed its VRRP state. The string names its sync group if all members have now reached
-    /// that state.
-    Changed(InstanceTransition, Option<String>),
-    /// A reload removed this instance.
-    Removed(Box<InstanceDescription>),
-    /// A real server or a quorum went up or down.
-    ServerChanged(ServerTransition),
-    /// A VRRP packet was rejected.
-    Rejected(RejectedAdvert),
-    /// The daemon has stopped its instances.
-    InstancesStopped,
-    /// The daemon has removed its virtual servers at shutdown. Their last status is still cached.
-    ServersStopped,
-}
 
 /// Returns the traps for an event, in the order in which they are sent.
 pub(super) fn notifications(cache: &StateCache, event: &TrapEvent) -> Vec<Notification> {
@@ -106,18 +88,6 @@ pub(super) fn needs_source_address(cache: &StateCache, transition: &InstanceTran
     let status = cache.instance_of(transition).and_then(|(index, _)| cache.status_at(index));
     let source = status.and_then(|status| status.source);
     transition.state == State::Master && source.is_none() && cache.subtrees().len() > 1
-}
-
-/// Returns the instance's sync group if all its members have now entered the same state.
-pub(crate) fn group_changed(cache: &StateCache, transition: &InstanceTransition) -> Option<String> {
-    let instances = &cache.description().instances;
-    let group = cache.instance_of(transition)?.1.group.as_ref()?;
-    // Members change state in configuration order, so a search from the end finds an unchanged member
-    // soonest.
-    let mut members = instances.iter().rev().filter(|instance| instance.group.as_ref() == Some(group));
-    let has_changed =
-        |name: &str| cache.last_change(name).is_some_and(|last| last.to == transition.state.into());
-    members.all(|instance| has_changed(&instance.name)).then(|| group.clone())
 }
 
 /// Returns the traps for the state change of an instance. `group` names its sync group if all members have changed.

@@ -7,9 +7,9 @@ use vrrpd_proto::balancer::{RealStatus, ServerState, Traffic};
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Counters, Reason, State};
 
-use super::value::Value;
-use super::variable::{Server, ServerVariable, Variable};
 use crate::api::Timestamp;
+use crate::mib::value::Value;
+use crate::mib::variable::{Server, ServerVariable, Variable};
 use crate::state::{ServerCache, StateCache, state_number};
 
 /// Resolves a dynamic SNMP value. Returns `None` if the underlying status has not been reported yet.

@@ -1,8 +1,8 @@
 //! Builds the responses to AgentX requests. All objects are read-only.
 
-use super::message::{Exception, Kind, Message, PduIds, Range, Request};
-use super::objects::{Objects, Resolver};
-use super::value::Oid;
+use super::message::{Kind, Message, PduIds, Range, Request};
+use crate::mib::objects::{Objects, Resolver};
+use crate::mib::value::{Exception, Oid};
 
 /// Error codes from RFC 3416 and RFC 2741.
 const GENERAL_ERROR: u16 = 5;

@@ -4,7 +4,7 @@ use vrrpd_proto::balancer::{ServerState, ServerTransition};
 
 use super::resolve::resolve;
 use super::trap::{Notification, router_id};
-use super::value::{Oid, Value, keepalived_oid};
+use crate::mib::value::{Oid, Value, keepalived_oid};
 use crate::state::StateCache;
 
 /// The value of `virtualServerProtocol` for a virtual server without a protocol.

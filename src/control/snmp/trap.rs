@@ -1,7 +1,7 @@
 //! The type of an SNMP trap, and the variable bindings that all traps share.
 
 use super::message::Message;
-use super::value::{Oid, Value, keepalived_oid};
+use crate::mib::value::{Oid, Value, keepalived_oid};
 use crate::state::StateCache;
 
 /// `snmpTrapOID.0`, the variable that identifies a trap.

@@ -28,9 +28,11 @@ use crate::api::{
     self, BfdProblem, BfdSession, Change, Drain, Hiccup, HistoryState, Instance, InstanceState, Selector,
     Takeover, Timestamp, VipStatus, WallClock,
 };
+use crate::mib::Links;
+use crate::mib::objects::Objects;
+use crate::mib::value::Oid;
 use crate::moves::MoveStatus;
 use crate::nodes::OverviewCache;
-use crate::snmp::{Links, Objects, Oid};
 
 pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 /// Limit on the state changes that are buffered during a reload, until the new configuration arrives. It
@@ -466,7 +468,10 @@ impl StateCache {
     }
 
     /// Iterates over the recent state changes of an instance, oldest first.
-    pub(super) fn changes_of(&self, name: &str) -> impl DoubleEndedIterator<Item = &Change> + use<'_> {
+    pub(super) fn changes_of(
+        &self,
+        name: &str,
+    ) -> impl DoubleEndedIterator<Item = &Change> + Clone + use<'_> {
         self.changes.get(name).into_iter().flatten()
     }
 

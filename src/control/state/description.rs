@@ -15,10 +15,10 @@ use vrrpd_model::units::Family;
 
 use super::identity::Identity;
 use crate::api::Selector;
-use crate::dbus;
+use crate::mib::objects::Objects;
 use crate::nodes::SwitchoverQuery;
 use crate::privacy::{Client, OutputPolicy};
-use crate::snmp::{self, Objects};
+use crate::{as_json, bus_path, mib};
 
 /// The configuration as the unprivileged control process receives it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,22 +55,6 @@ pub struct Description {
     /// What other nodes compare with their own settings, including the `nodes` line.
     #[serde(with = "as_json")]
     pub(crate) settings: NodeSettings,
-}
-
-/// Serializes a field as JSON text, for types with optional fields, which postcard cannot represent.
-pub(crate) mod as_json {
-    use serde::de::DeserializeOwned;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
-
-    pub(crate) fn serialize<S: Serializer>(value: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&serde_json::to_string(value).map_err(ser::Error::custom)?)
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-        deserializer: D,
-    ) -> Result<T, D::Error> {
-        serde_json::from_str(&String::deserialize(deserializer)?).map_err(de::Error::custom)
-    }
 }
 
 /// The name and object paths of the daemon on D-Bus.
@@ -176,7 +160,7 @@ impl Description {
         let bus = &model.global.message_bus;
         let bus_settings = || BusSettings {
             name: bus.service_name.clone(),
-            root: dbus::root(&model.global.place),
+            root: bus_path::root(&model.global.place),
             no_interface: bus.no_interface.clone(),
         };
         Self {
@@ -191,7 +175,7 @@ impl Description {
             advert_timeout: SwitchoverQuery::advert_timeout(model),
             has_virtual_servers: !model.virtual_servers.is_empty(),
             removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
-            objects: snmp::objects(model, node),
+            objects: mib::objects(model, node),
             traps: model.global.snmp.traps,
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
             is_always_needed: model.always_needs_control_process(),

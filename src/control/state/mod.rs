@@ -26,7 +26,7 @@ mod verdict_problems;
 pub use cache::state_number;
 pub(crate) use cache::{STATES, StateCache, family_name};
 pub use description::Description;
-pub(crate) use description::{BusSettings, InstanceDescription, as_json};
+pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
 pub use node_alerts::{NodeCondition, PollRound, RaisedAlert};

@@ -87,7 +87,7 @@ impl Pair {
     }
 
     fn problems(&self, host: usize) -> Vec<Problem> {
-        self.lan.hosts()[host].engine().unwrap().view().problems(self.lan.now(), 0).0
+        self.lan.hosts()[host].engine().unwrap().problems(self.lan.now(), 0).0
     }
 
     fn build_cache(&self, host: usize, nodes: Vec<SocketAddr>) -> StateCache {

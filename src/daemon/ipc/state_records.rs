@@ -46,8 +46,8 @@ const SERVICE: u64 = 16;
 /// Record type of a service that was removed from the configuration but has not stopped. The record holds the
 /// name hashes of its `vrrp_takeover` block and of the service.
 pub(crate) const LEFT_RUNNING: u64 = 66;
-/// A record in the state file that marks the separate file with the `vrrp_takeover` state as up to date. The
-/// second build of 0.1.0 does not preserve this record, so that file counts as stale after that build has run.
+/// A record in the state file that marks the separate file with the `vrrp_takeover` state as up to date. A
+/// state file without this record has a writer that does not maintain the other file, which then counts as stale.
 pub(crate) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(crate) const LEASE: u64 = 64;

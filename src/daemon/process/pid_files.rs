@@ -145,7 +145,7 @@ enum Storage {
 impl ChildPidFile {
     /// Writes the pid of the child to its pid file, or clears the file if no child runs.
     /// Does nothing if the pid is unchanged.
-    pub(super) fn update(&mut self, pid: Option<u32>) {
+    pub(crate) fn update(&mut self, pid: Option<u32>) {
         if std::mem::replace(&mut self.pid, pid) == pid {
             return;
         }
@@ -162,7 +162,7 @@ impl ChildPidFile {
         }
     }
 
-    pub(super) fn as_fd(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         match &self.storage {
             Storage::None => None,
             Storage::Permanent(file) => Some(file.as_fd()),

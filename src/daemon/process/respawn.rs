@@ -37,7 +37,7 @@ pub(crate) enum Restart {
 
 /// The recent crashes of one kind of process, and the time of its next delayed start.
 #[derive(Debug)]
-pub(super) struct Restarts {
+pub(crate) struct Restarts {
     policy: RestartPolicy,
     /// Total time that the worker has run, across restarts. Old crashes are forgotten by this clock, so time spent
     /// waiting for a restart does not count.
@@ -49,16 +49,16 @@ pub(super) struct Restarts {
 }
 
 impl Restarts {
-    pub(super) fn new(policy: RestartPolicy) -> Self {
+    pub(crate) fn new(policy: RestartPolicy) -> Self {
         Self { policy, run_time: Duration::ZERO, crashes: VecDeque::new(), backoff: BACKOFF, due_at: None }
     }
 
-    pub(super) fn set_policy(&mut self, policy: RestartPolicy) {
+    pub(crate) fn set_policy(&mut self, policy: RestartPolicy) {
         self.policy = policy;
     }
 
     /// Records that a process crashed at `now` after running for `lifetime`, and schedules its restart.
-    pub(super) fn record_exit(&mut self, now: Instant, lifetime: Duration) -> Restart {
+    pub(crate) fn record_exit(&mut self, now: Instant, lifetime: Duration) -> Restart {
         self.run_time += lifetime;
         self.crashes.push_back(self.run_time);
         self.crashes.retain(|crash| self.run_time - *crash < WINDOW);
@@ -78,17 +78,17 @@ impl Restarts {
     }
 
     /// Schedules another attempt to start the worker after [`RETRY_DELAY`], without counting a crash.
-    pub(super) fn retry_later(&mut self, now: Instant) {
+    pub(crate) fn retry_later(&mut self, now: Instant) {
         self.due_at = Some(now + RETRY_DELAY);
     }
 
     /// Returns the time of the scheduled start, if there is one.
-    pub(super) fn due_at(&self) -> Option<Instant> {
+    pub(crate) fn due_at(&self) -> Option<Instant> {
         self.due_at
     }
 
     /// Cancels the scheduled restart of the worker process.
-    pub(super) fn cancel(&mut self) {
+    pub(crate) fn cancel(&mut self) {
         self.due_at = None;
     }
 }

@@ -44,7 +44,7 @@ use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::daemon::process::state_directory::history_path;
-use crate::daemon::process::supervised::ChildExit;
+use crate::daemon::subprocess::supervised::ChildExit;
 use crate::daemon::workers::config_reader::LoadedConfig;
 use crate::daemon::{dumps, systemd};
 use crate::dump::{Dump, DumpFile, DumpWriter};

@@ -44,7 +44,7 @@ impl DrainSettings {
 
     /// Returns the master down interval of the settings that would be built for `election` now.
     pub(crate) fn current_master_down_interval(election: &Election) -> Duration {
-        Self::master_down_interval_of(election, election.master_interval())
+        Self::master_down_interval_of(election, election.known_master().interval())
     }
 
     /// Returns how long `election` would wait as a backup for the next advert of a master with `interval`.

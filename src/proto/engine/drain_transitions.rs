@@ -58,7 +58,7 @@ impl DrainTransition {
     pub(super) fn begin(now: Instant, id: InstanceId, instance: &Instance) -> Option<Self> {
         instance.settings().drain_connections?;
         let election = instance.election();
-        Some(Self { id, tenure: Tenure::of(election, now), predecessor: election.predecessor(now) })
+        Some(Self { id, tenure: Tenure::of(election, now), predecessor: election.backup().predecessor(now) })
     }
 
     /// Returns the action for a backup that the event has left about to take over from a predecessor.
@@ -68,7 +68,7 @@ impl DrainTransition {
         drains: &Drains,
         cx: &Environment<'_>,
     ) -> Option<DrainEffect> {
-        let at = instance.election().imminent_takeover(cx.now)?;
+        let at = instance.election().backup().imminent_takeover(cx.now)?;
         drains.prepare_takeover(&drain_settings(self.id, instance, cx)?, at)
     }
 
@@ -116,7 +116,7 @@ impl DrainTransition {
                 Succession::Within(unit.successor_timeout(has_waited))
             }
             Departure::Grace(health) => {
-                Succession::AfterFailure { health, has_successor: election.follows_a_master() }
+                Succession::AfterFailure { health, has_successor: election.backup().follows_a_master() }
             }
             Departure::Reset => return drains.reset(&settings, out),
         };

@@ -22,12 +22,12 @@ use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::hiccups::Hiccups;
+use super::impairments::Impairments;
 use super::index::Index;
 use super::instances::{Instances, Recipient, Removed};
 use super::leftover_search::LeftoverSearch;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
-use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
 use super::vmac_wait::VmacWait;
@@ -40,7 +40,7 @@ use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Hiccup, Instance,
     InstanceConditions, InstanceId, InterfaceAddress, NoticeKind, Reason, ResumeState, Slot, State, StepDown,
-    fast_handover, parting_advert,
+    fast_handover,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -288,14 +288,15 @@ impl Elections {
         }
         let election = self.instances[slot].election();
         let has_left = was_master && election.state() == State::Backup;
-        let has_lost_election = has_left && election.follows_a_master();
+        let has_lost_election = has_left && election.backup().follows_a_master();
         // A member that a reload added runs its own election, and may find a master while its group is MASTER.
-        if has_left || (election.follows_a_master() && self.groups.has_master(slot, &self.instances)) {
+        if has_left || (election.backup().follows_a_master() && self.groups.has_master(slot, &self.instances))
+        {
             for sibling in self.groups.siblings(slot) {
                 if self.instances[sibling].is_master() {
                     self.run_election(sibling, cx, |election, now, out| {
                         if has_lost_election {
-                            parting_advert::send(election, now, None, out);
+                            election.send_parting_advert(now, None, out);
                         }
                         election.step_down(now, how, out);
                     });
@@ -341,7 +342,7 @@ impl Elections {
         let now = cx.now;
         self.inquire_if_due(slot, cx);
         let election = self.instances[slot].election();
-        if election.is_due_to_claim(now) && !election.waits_for_lease() {
+        if election.backup().is_due_to_claim(now) && !election.backup().waits_for_lease() {
             self.handle_master_down(slot, cx);
         }
         if self.instances[slot].take_due_call(now, &mut self.call_spacing) {
@@ -356,11 +357,12 @@ impl Elections {
     fn handle_master_down(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let election = self.instances[slot].election();
         let siblings = self.groups.siblings(slot);
-        let is_ready = |sibling: &Instance| sibling.is_master() || sibling.election().is_ready_to_claim();
+        let is_ready =
+            |sibling: &Instance| sibling.is_master() || sibling.election().backup().is_ready_to_claim();
         if !siblings.iter().all(|sibling| is_ready(&self.instances[*sibling])) {
             return self.run_election(slot, cx, |election, now, _| election.wait_for_group(now));
         }
-        if election.lacks_lease() {
+        if election.lease().is_lacking() {
             return self.run_election(slot, cx, |election, now, _| election.wait_for_lease(now));
         }
         for member in self.groups.unit(slot) {
@@ -550,8 +552,7 @@ impl Elections {
             InstanceEffect::Announce => instance.announce_after_drain(now, actions),
             InstanceEffect::Notify => instance.notify_drain(actions),
             InstanceEffect::RepeatPartingAdvert => {
-                instance
-                    .run_election(now, actions, |election, out| parting_advert::repeat(election, now, out));
+                instance.run_election(now, actions, |election, out| election.repeat_parting_advert(now, out));
             }
             InstanceEffect::RulesSettled => self.end_wait_for_rules(slot),
         }

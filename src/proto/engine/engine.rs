@@ -25,6 +25,7 @@ use super::instance_ref::InstanceRef;
 use super::instances::Removed;
 use super::operator::{Operator, TakeoverView};
 use super::own_interfaces::OwnInterfaces;
+use super::problems::ProblemView;
 use super::reconfiguration::vips_ahead_of;
 use super::reload::{ReloadPlan, ReloadStep};
 use super::resignations::send_repetitions_last;
@@ -32,6 +33,7 @@ use super::resume::Resume;
 use super::tracking::Tracking;
 use super::view::{EngineView, Stage};
 use crate::bfd;
+use crate::health::Problem;
 use crate::packet::{ClaimKind, Datagram};
 use crate::takeover::coordinator::{Context, Coordinator, TakeoverEffect, TakeoverStep};
 use crate::takeover::services::Condition;
@@ -115,6 +117,17 @@ impl Engine {
             }
             Stage::HandingOver => self.elections.stop_deadline(),
             Stage::Gathering | Stage::Stopped => None,
+        }
+    }
+
+    /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
+    /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
+    pub fn problems(&self, now: Instant, first: usize) -> (Vec<Problem>, Option<usize>) {
+        let engine = self.view();
+        if engine.stage == Stage::Running {
+            ProblemView { now, engine }.page(first)
+        } else {
+            (Vec::new(), None)
         }
     }
 

@@ -135,7 +135,7 @@ impl Entry {
         Instant::earliest(&[
             instance.deadline(),
             instance.conflict_deadline(),
-            instance.election().inquiry_deadline(),
+            instance.election().backup().inquiry_deadline(),
             *listen_retry_at,
         ])
     }
@@ -323,10 +323,10 @@ impl Instances {
         self.timers.deadline()
     }
 
-    /// Returns the [`crate::vrrp::Election::pause_check`] of the instance with the earliest timer.
+    /// Returns the [`crate::vrrp::Backup::pause_check`] of the instance with the earliest timer.
     pub(super) fn pause_check(&self) -> Option<Instant> {
         let slot = Slot::new(self.timers.first()?.index);
-        self[slot].election().pause_check()
+        self[slot].election().backup().pause_check()
     }
 
     /// Returns the instance with the earliest timer, if that timer has expired.

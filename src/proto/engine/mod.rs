@@ -21,6 +21,7 @@ mod former_names;
 mod group;
 mod hiccups;
 mod host;
+mod impairments;
 mod index;
 mod instance_ref;
 mod instances;

@@ -147,11 +147,11 @@ impl InstanceStatus {
             penalties: Vec::new(),
             master: election
                 .master()
-                .or_else(|| election.preempted_master())
+                .or_else(|| election.backup().preempted_master())
                 .or(awaited_master)
                 .map(Into::into),
-            last_master: election.last_master(),
-            master_interval: election.master_interval(),
+            last_master: election.known_master().last_priority(),
+            master_interval: election.known_master().interval(),
             last_advert: election.last_advert(),
             counters: instance.counters(),
             admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),

@@ -14,17 +14,16 @@ use super::claims;
 use super::group::SyncGroups;
 use super::hiccups::Hiccups;
 use super::host::HostState;
+use super::impairments::Impairments;
 use super::index::Index;
 use super::instances::Instances;
 use super::operator::{Operator, TakeoverView};
-use super::problems::{Impairments, ProblemView};
 use super::resume::Resume;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::takeover_status::TakeoverStatus;
 use super::taps::{self, Tap};
 use super::tracking::Tracking;
 use crate::drain::{DrainStatus, Drains};
-use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, ScriptMonitor};
@@ -218,7 +217,7 @@ impl<'a> EngineView<'a> {
         let status = |slot| {
             let instance = &self.instances[slot];
             let mut status = self.basic_status(slot);
-            status.is_preempting = instance.election().preempted_master().is_some();
+            status.is_preempting = instance.election().backup().preempted_master().is_some();
             if let Some(entry) = self.takeovers.of_member(slot) {
                 let services =
                     TakeoverStatus::of(entry.services(), instance.is_master(), self.operator.services());
@@ -228,13 +227,6 @@ impl<'a> EngineView<'a> {
             (instance.settings().name.as_str().into(), status, adjustments)
         };
         (first..self.instances.len()).map(Slot::new).take(limit).map(status).collect()
-    }
-
-    /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
-    /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
-    pub fn problems(self, now: Instant, first: usize) -> (Vec<Problem>, Option<usize>) {
-        let view = ProblemView { now, engine: self };
-        if self.stage == Stage::Running { view.page(first) } else { (Vec::new(), None) }
     }
 
     fn basic_status(self, slot: Slot) -> InstanceStatus {

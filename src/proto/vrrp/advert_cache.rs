@@ -65,7 +65,7 @@ impl CacheKey {
     #[inline]
     fn new(datagram: &Datagram<'_>, election: &Election) -> Self {
         let Datagram { source, destination, hop_limit, claimed_len, .. } = *datagram;
-        let (master, interval) = (election.accepted_master(), election.master_interval());
+        let (master, interval) = (election.known_master().current(), election.known_master().interval());
         Self { source, destination, hop_limit, claimed_len, master, interval }
     }
 }

@@ -291,7 +291,7 @@ fn lists_own_addresses(election: &Election, from: IpAddr, advert: &ReceivedAdver
     }
 
     let is_from_master = election.state() == State::Backup
-        && election.accepted_master().is_some_and(|master| master.address == from);
+        && election.known_master().current().is_some_and(|master| master.address == from);
     if settings.skip_check_adv_addr && is_from_master {
         return true;
     }

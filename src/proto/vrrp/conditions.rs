@@ -39,6 +39,11 @@ pub struct InstanceConditions {
 }
 
 impl InstanceConditions {
+    /// Returns the source address of adverts, if there is one.
+    pub(super) fn source(&self) -> Option<IpAddr> {
+        self.path.as_ref().map(|path| path.source)
+    }
+
     /// Returns the conditions of an instance that has not been started.
     pub(super) fn without_source(priority: Priority) -> Self {
         Self {

@@ -7,37 +7,28 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{InitialState, Preemption, Transport, VrrpInstance};
-use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriority, master_down};
+use vrrpd_model::units::{AdvertInterval, Instant, Priority, WirePriority};
 
 use super::advert_timer::AdvertTimer;
-use super::advert_watch::{AdvertWatch, Adverts};
+use super::advert_watch::{AdvertWatch, Adverts, WatchRules};
+use super::backup::{Backup, Response};
 use super::backup_timer::BackupTimer;
 use super::conditions::{InstanceConditions, Path, ReleasePath};
+use super::contest::Contest;
 use super::effect::Effect;
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::known_master::KnownMaster;
 use super::log_limiter::PacketMessage;
 use super::other_masters::{OtherMaster, OtherMasters};
-use super::parting_advert;
 use super::phase::{LeaseStatus, Phase};
 use super::reason::Reason;
-use super::stall_detector::{Pause, StallDetector};
-use super::state::{AdminState, Peer, State};
+use super::stall_detector::{Pause, StallDetector, listening_time};
+use super::state::{AdminState, Peer, State, StepDown};
 use super::switchover_role::SwitchoverRole;
-use super::takeover_cause::{Predecessor, TakeoverCause};
-use super::timing::arrival_time;
-use super::wait::{Prerequisite, Wait, Waits};
+use super::takeover_cause::TakeoverCause;
+use super::timing::{ANSWER_GAP, arrival_time, release_answer_gap};
+use super::wait::Wait;
 use crate::packet::{Datagram, ReceivedAdvert};
-
-/// Minimum time between two answers to lower-priority or priority 0 adverts.
-const ANSWER_GAP: Duration = Duration::from_millis(10);
-
-/// How long before its takeover a backup with `drain_connections` asks its silent master whether that drains.
-const INQUIRY_LEAD: Duration = Duration::from_millis(100);
-
-/// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
-/// assumed not to use etcd, and the ordinary election decides.
-const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Performs the effects of an election immediately, so that each sees the state in which it was requested.
 pub trait Effects {
@@ -83,16 +74,6 @@ pub struct Election {
     after_stop: Option<AdvertWatch>,
 }
 
-/// How a member of a sync group leaves MASTER after another member has left it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepDown {
-    /// Leave MASTER without a priority 0 advert, because a higher-priority router is MASTER already.
-    Silent,
-    /// The whole sync group resigns. Each member sends a priority 0 advert, and becomes MASTER again after its skew
-    /// time unless a peer takes over.
-    Resign,
-}
-
 /// The events that occur in every state.
 impl Election {
     pub(super) fn new(settings: Arc<VrrpInstance>, quiet_until: Instant) -> Self {
@@ -119,9 +100,7 @@ impl Election {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match &self.phase {
             Phase::Init | Phase::Fault(_) => None,
-            Phase::Backup(_) if !self.conditions.may_be_master() && self.master.current().is_none() => None,
-            Phase::Backup(timer) if self.waits_for_lease() => timer.lower_master_until(),
-            Phase::Backup(timer) => Some(timer.expiry(self.waits())),
+            Phase::Backup(_) => self.backup().deadline(),
             Phase::Master(timer) => Some(timer.deadline()),
             Phase::Leaving(handover) => Some(handover.deadline()),
         }
@@ -131,11 +110,11 @@ impl Election {
     pub(super) fn due(&mut self, now: Instant, out: &mut dyn Effects) {
         match self.phase {
             Phase::Init | Phase::Fault(_) => {}
-            Phase::Backup(mut timer) if self.preempted_master().is_some() => {
+            Phase::Backup(mut timer) if self.backup().preempted_master().is_some() => {
                 timer.expire_lower_master(now);
                 self.phase = Phase::Backup(timer);
             }
-            Phase::Backup(_) if !self.is_due_to_claim(now) => self.expire_master(now),
+            Phase::Backup(_) if !self.backup().is_due_to_claim(now) => self.expire_master(now),
             Phase::Backup(_) => self.claim(now, out),
             Phase::Master(_) => {
                 self.detect_stall(now);
@@ -163,12 +142,16 @@ impl Election {
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
         if self.conditions.has_services {
-            self.record_other_master(now, datagram, advert);
+            self.other_masters.record(now, datagram, advert);
         }
 
         match self.phase {
-            Phase::Init => self.after_stop = Some(self.watch_sender(now, datagram.source, advert)),
-            Phase::Fault(_) => self.phase = Phase::Fault(self.watch_sender(now, datagram.source, advert)),
+            Phase::Init => {
+                self.after_stop = Some(self.watch_rules().watch_sender(now, datagram.source, advert))
+            }
+            Phase::Fault(_) => {
+                self.phase = Phase::Fault(self.watch_rules().watch_sender(now, datagram.source, advert))
+            }
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
             Phase::Master(_) if self.is_listening() => {
                 self.receive_in_stall(now, datagram.source, advert, out)
@@ -193,7 +176,7 @@ impl Election {
         }
 
         if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
-            self.after_stop = Some(self.watch(Some(peer), now, interval));
+            self.after_stop = Some(self.watch_rules().watch(Some(peer), now, interval));
         }
         self.master.forget();
         self.has_run |= self.phase != Phase::Init;
@@ -233,24 +216,19 @@ impl Election {
         out.apply(self, Effect::Entered(State::Backup));
     }
 
+    /// Returns the decisions of the instance as a backup.
     #[inline]
-    fn waits(&self) -> Waits<'_> {
-        let prerequisite = if self.lease != LeaseStatus::Unneeded {
-            Prerequisite::Lease
-        } else if self.is_withheld {
-            Prerequisite::Services
-        } else {
-            Prerequisite::None
-        };
-        Waits::new(&self.settings, self.conditions.priority, self.master.interval(), prerequisite)
-    }
-
-    fn backup_timer(&self) -> Option<&BackupTimer> {
-        if let Phase::Backup(timer) = &self.phase { Some(timer) } else { None }
-    }
-
-    fn backup_timer_mut(&mut self) -> Option<&mut BackupTimer> {
-        if let Phase::Backup(timer) = &mut self.phase { Some(timer) } else { None }
+    pub fn backup(&self) -> Backup<'_> {
+        let Self { settings, conditions, phase, master, lease, is_withheld, switchover_role, .. } = self;
+        Backup::new(
+            settings,
+            conditions,
+            phase.backup_timer(),
+            master,
+            *lease,
+            *is_withheld,
+            *switchover_role,
+        )
     }
 
     /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
@@ -268,24 +246,19 @@ impl Election {
 
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
-            timer.record_resignation(from, arrived, self.waits_for_lease());
+            timer.record_resignation(from, arrived, self.backup().waits_for_lease());
             self.phase = Phase::Backup(timer);
             return false;
         };
 
         let peer = Peer { address: from, priority };
-        let is_offered = self.is_offered(peer);
-        if self.accepts_master(priority) && !is_offered {
-            self.follow_master(peer, advert.interval, arrived, None, out);
-            return true;
+        let response = self.backup().respond_to(now, peer);
+        match response {
+            Response::Follow => self.follow_master(peer, advert.interval, arrived, None, out),
+            Response::FollowUntil(end) => self.follow_master(peer, advert.interval, arrived, Some(end), out),
+            Response::Preempt => self.discard_lower_master(peer, advert.interval, arrived, out),
         }
-
-        if !is_offered && let Some(until) = timer.preemption_delayed_until(now, self.settings.preemption) {
-            self.follow_master(peer, advert.interval, arrived, Some(until), out);
-        } else {
-            self.discard_lower_master(peer, advert.interval, arrived, out);
-        }
-        false
+        response == Response::Follow
     }
 
     fn follow_master(
@@ -304,7 +277,7 @@ impl Election {
 
         self.master.accept(peer, interval);
         self.master.record_advert(from, arrived);
-        if let Some(timer) = self.backup_timer_mut() {
+        if let Some(timer) = self.phase.backup_timer_mut() {
             timer.follow_master(arrived, preempt_at);
         }
     }
@@ -316,9 +289,10 @@ impl Election {
         arrived: Instant,
         out: &mut dyn Effects,
     ) {
-        let (timeout, awaits_lease) = (self.waits().master_down(interval), self.waits_for_lease());
+        let (timeout, awaits_lease) =
+            (self.backup().waits().master_down(interval), self.backup().waits_for_lease());
         self.master.record_advert(peer.address, arrived);
-        if let Some(timer) = self.backup_timer_mut() {
+        if let Some(timer) = self.phase.backup_timer_mut() {
             timer.record_lower_master(peer, arrived, interval, timeout, awaits_lease);
         }
 
@@ -333,26 +307,9 @@ impl Election {
     pub(super) fn receive_repeated(&mut self, now: Instant, datagram: &Datagram<'_>) {
         let arrived = arrival_time(now, datagram.waited, self.master.interval());
         self.master.record_advert(datagram.source, arrived);
-        if let Some(timer) = self.backup_timer_mut() {
+        if let Some(timer) = self.phase.backup_timer_mut() {
             timer.follow_master(arrived, None);
         }
-    }
-
-    /// Whether a backup accepts a master with `priority` instead of preempting it.
-    fn accepts_master(&self, priority: Priority) -> bool {
-        priority >= self.conditions.priority
-            || self.settings.preemption == Preemption::Never
-            || self.conditions.admin_state == AdminState::Hold
-            || !self.conditions.may_be_master()
-    }
-
-    /// Whether the instance is a backup whose master-down timer has expired.
-    pub fn is_due_to_claim(&self, now: Instant) -> bool {
-        self.conditions.may_be_master() && self.has_timer_expired(now)
-    }
-
-    fn has_timer_expired(&self, now: Instant) -> bool {
-        self.backup_timer().is_some_and(|timer| timer.expiry(self.waits()) <= now)
     }
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
@@ -365,22 +322,18 @@ impl Election {
 
     /// Whether the instance may become MASTER, and has its etcd lease if it needs one.
     fn may_claim(&self) -> bool {
-        self.conditions.may_be_master() && !self.lacks_lease()
+        self.conditions.may_be_master() && !self.lease.is_lacking()
     }
 
     /// Enters MASTER (RFC 9568 §6.4.2). The advert is sent first, so that peers receive it before any slow
     /// action runs.
     fn become_master(&mut self, now: Instant, out: &mut dyn Effects) {
         self.master.use_own_interval(self.settings.advert_interval);
-        let cause = self.takeover_cause(now);
+        let cause = self.backup().takeover_cause(now);
         let why = cause.as_ref().map_or("address owner".to_owned(), ToString::to_string);
         self.reason = cause.as_ref().map_or(Reason::Start, TakeoverCause::reason);
 
-        let preempted = match cause.and_then(|cause| cause.predecessor()) {
-            Some(Predecessor::Preempted(address)) => Some(address),
-            _ => None,
-        };
-        self.enter_master_phase(now, preempted);
+        self.enter_master_phase(now, cause.and_then(|cause| cause.preempted()));
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         if self.is_withheld {
             info!(instance = %self.name, reason = %why, "taking over; starting the services and adding the VIPs");
@@ -392,12 +345,6 @@ impl Election {
 
         out.apply(self, Effect::AddVips);
         out.apply(self, Effect::Entered(State::Master));
-    }
-
-    /// Returns `None` unless the instance is a backup.
-    fn takeover_cause(&self, now: Instant) -> Option<TakeoverCause> {
-        let timer = *self.backup_timer()?;
-        Some(TakeoverCause::new(now, timer, self.waits(), self.master, self.switchover_role))
     }
 }
 
@@ -412,11 +359,6 @@ impl Election {
         self.stalls.restart();
         let interval = self.settings.advert_interval.duration();
         self.phase = Phase::Master(AdvertTimer::start(last_advert, interval, preempted));
-    }
-
-    #[inline]
-    fn advert_timer(&self) -> Option<&AdvertTimer> {
-        if let Phase::Master(timer) = &self.phase { Some(timer) } else { None }
     }
 
     fn advertise_if_due(&mut self, now: Instant, out: &mut dyn Effects) {
@@ -454,7 +396,7 @@ impl Election {
             return None;
         }
         let interval = self.settings.advert_interval.duration();
-        let next = self.advert_timer()?.deadline_if_on_time(now, interval, ahead)?;
+        let next = self.phase.advert_timer()?.deadline_if_on_time(now, interval, ahead)?;
         self.record_advert(now, next);
         Some(next)
     }
@@ -499,6 +441,10 @@ impl Election {
         }
     }
 
+    fn contest(&self) -> Contest<'_> {
+        Contest::new(&self.settings, &self.conditions)
+    }
+
     fn receive_in_master(
         &mut self,
         now: Instant,
@@ -513,22 +459,15 @@ impl Election {
         let peer = Peer { address: from, priority };
         self.lease.set_doubted(true);
 
-        let ours = self.conditions.priority;
-        if priority == ours && self.source() == Some(from) {
+        if self.contest().is_tied_with(peer) {
             if out.may_log(PacketMessage::OwnAddress) {
-                warn!(
-                    instance = %self.name, %from,
-                    "WARNING - equal priority advert received from remote host with our IP address."
-                );
+                self.contest().log_tie(peer);
             }
             out.record_second_master(self, peer, advert.interval);
             return;
         }
-        if priority == ours && ours.is_owner() && out.may_log(PacketMessage::TwoOwners) {
-            warn!(
-                instance = %self.name,
-                "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
-            );
+        if self.contest().is_between_owners(peer) && out.may_log(PacketMessage::TwoOwners) {
+            self.contest().log_two_owners(peer);
         }
 
         if self.conditions.admin_state == AdminState::Yielding && self.switchover_role.refuses(priority) {
@@ -537,7 +476,7 @@ impl Election {
             return;
         }
 
-        if !self.peer_wins(peer) {
+        if !self.contest().is_won_by(peer) {
             self.answer_lower_priority(now, peer, advert.interval, out);
         } else if self.stays_by_lease(now, peer, advert.interval, out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
@@ -549,55 +488,28 @@ impl Election {
             // `yield_to_challenger` follows when the services have stopped.
             self.other_masters.record_win(from);
         } else {
-            self.log_lost_election(peer);
+            self.contest().log_loss(peer);
             self.lose_to(now, peer, advert.interval, out);
         }
-    }
-
-    fn log_lost_election(&self, Peer { address: from, priority }: Peer) {
-        let ours = self.conditions.priority;
-        let why = if priority > ours {
-            format!("higher priority {priority}, ours {ours}")
-        } else {
-            format!("same priority {priority} but higher IP address than ours")
-        };
-        info!(instance = %self.name, "Master received advert from {from} with {why}");
     }
 
     /// Answers a priority 0 advert that a master has received.
     fn answer_release(&mut self, now: Instant, from: IpAddr, out: &mut dyn Effects) {
         debug!(instance = %self.name, %from, "Master received priority 0 message");
-
-        // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
-        // at least this gap.
-        let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
-        if self.take_answer_slot(now, gap, true) {
+        if self.take_answer_slot(now, release_answer_gap(self.settings.advert_interval), true) {
             self.advertise(now, out);
         }
-    }
-
-    /// Whether the master `peer` wins the election against this instance (RFC 9568 §6.4.3).
-    pub(super) fn peer_wins(&self, peer: Peer) -> bool {
-        let ours = self.conditions.priority;
-        if peer.priority != ours {
-            return peer.priority > ours;
-        }
-        // A master whose services cannot stop advertises the highest priority, and must keep them from an owner too.
-        if ours.is_owner() && self.conditions.awaited_master.is_some() {
-            return true;
-        }
-        self.source().is_some_and(|source| peer.address > source)
     }
 
     /// Whether this master stays MASTER after an advert of `peer`, which must then yield.
     pub(crate) fn defeats(&self, now: Instant, peer: Peer) -> bool {
         let yields_to_any = self.is_stalled(now) && self.settings.preemption == Preemption::Never;
-        !yields_to_any && !self.peer_wins(peer)
+        !yields_to_any && !self.contest().is_won_by(peer)
     }
 
     /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
     fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
-        parting_advert::send(self, now, Some(peer), out);
+        self.send_parting_advert(now, Some(peer), out);
         if self.settings.fast_handover {
             let handover = Handover::preemption(&self.settings, now, Some(Successor { peer, interval }));
             return self.begin_handover(handover, out);
@@ -642,18 +554,12 @@ impl Election {
             // A master that is stopping its services is no split brain, and this node has no VIPs to announce.
             return self.answer_with_advert(now, out);
         }
-        if parting_advert::is_expected(self, now, peer) {
+        if self.is_parting_advert(now, peer.address) {
             return self.answer_with_advert(now, out);
         }
 
-        let Peer { address: from, priority } = peer;
-        let ours = self.conditions.priority;
         if out.may_log(PacketMessage::Discarded) {
-            let relation = if priority == ours { "same" } else { "lower" };
-            info!(
-                instance = %self.name,
-                "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
-            );
+            self.contest().log_win(peer);
         }
         out.apply(self, Effect::LowerMaster(peer, interval));
 
@@ -718,7 +624,7 @@ impl Election {
             Phase::Init if !waiting => self.leave_init(now, out),
             Phase::Fault(_) if !faulty && !waiting => self.leave_fault(now, out),
             Phase::Fault(_) if !before.can_advertise() => {
-                self.phase = Phase::Fault(self.watch(None, now, self.master.interval()))
+                self.phase = Phase::Fault(self.watch_rules().watch(None, now, self.master.interval()))
             }
             Phase::Master(_) | Phase::Leaving(_) if !self.conditions.may_be_master() => {
                 self.release_under(before, out);
@@ -765,7 +671,11 @@ impl Election {
 
     fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master.interval()));
+        self.phase = Phase::Fault(self.watch_rules().watch(
+            self.backup().active_master(),
+            now,
+            self.master.interval(),
+        ));
         self.reason = Reason::Fault;
         self.master.forget();
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
@@ -779,15 +689,6 @@ impl Election {
         }
         self.master.use_own_interval(self.settings.advert_interval);
         self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
-    }
-
-    /// Returns what [`Self::adverts`] shows after an advert that arrives while the instance is outside the election.
-    fn watch_sender(&self, now: Instant, from: IpAddr, advert: &ReceivedAdvert<'_>) -> AdvertWatch {
-        let sender = match advert.priority {
-            WirePriority::Is(priority) => Some(Peer { address: from, priority }),
-            WirePriority::Release => None,
-        };
-        self.watch(sender, now, advert.interval)
     }
 
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP, route or rule.
@@ -812,15 +713,7 @@ impl Election {
         // A stall is judged by the old interval, which the peers have been using.
         self.detect_stall(now);
         self.name = settings.name.as_str().into();
-
-        // Only VRRPv3 learns the interval from a master.
-        let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
-        let keeps_learned_interval =
-            stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.current().is_some();
-        if !keeps_learned_interval {
-            self.master.use_own_interval(settings.advert_interval);
-        }
-
+        self.master.reconfigure(&self.settings, &settings, self.state() == State::Backup);
         self.settings = settings;
         self.apply_conditions(now, conditions, out);
         if self.is_advertising() {
@@ -849,7 +742,7 @@ impl Election {
         out: &mut dyn Effects,
     ) -> bool {
         let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
-        if !is_eligible || self.lacks_lease() {
+        if !is_eligible || self.lease.is_lacking() {
             self.conditions.path = conditions.path.clone();
             self.send_release(conditions.release_path, out);
             return false;
@@ -884,7 +777,7 @@ impl Election {
 impl Election {
     /// Accounts for a system suspend of length `time`, which the monotonic clock left out.
     pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn Effects) {
-        let listening_end = now + self.listening_time();
+        let listening_end = now + listening_time(&self.settings, self.lease);
         let Phase::Master(timer) = &mut self.phase else { return };
         self.stalls.record_suspend(time, listening_end, timer);
 
@@ -892,36 +785,16 @@ impl Election {
         self.detect_stall(now);
     }
 
-    /// Returns when the process should wake up to detect a pause: one advert interval before a backup declares the
-    /// master down.
-    ///
-    /// A pause that lasts until the master-down timer expires makes that wake-up at least one interval late. A wake-up at
-    /// the expiry itself could be late by as little as an ordinary scheduling delay.
-    pub fn pause_check(&self) -> Option<Instant> {
-        let expiry = self.backup_timer()?.master_expiry(self.waits(), self.waits_for_lease())?;
-        Some(expiry - self.master.interval().duration())
-    }
-
     /// Handles a wake-up of the process that was delayed by `late`. Returns whether that has extended a backup's timer.
     pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
         let Phase::Backup(mut timer) = self.phase else { return false };
-        let is_extended = timer.extend(now, late, self.waits(), self.waits_for_lease());
+        let is_extended = timer.extend(now, late, self.backup().waits(), self.backup().waits_for_lease());
         self.phase = Phase::Backup(timer);
         is_extended
     }
 
-    /// Returns how long a stalled master waits for the adverts of a peer that may have replaced it. One that would
-    /// preempt that peer reads only the queued adverts, because a wait could itself make the peer take over.
-    fn listening_time(&self) -> Duration {
-        if self.settings.preemption == Preemption::Never || self.lease != LeaseStatus::Unneeded {
-            self.settings.advert_interval.duration()
-        } else {
-            Duration::ZERO
-        }
-    }
-
     fn detect_stall(&mut self, now: Instant) {
-        self.listen_if_stalled(now, self.listening_time());
+        self.listen_if_stalled(now, listening_time(&self.settings, self.lease));
     }
 
     fn listen_if_stalled(&mut self, now: Instant, time: Duration) {
@@ -931,13 +804,13 @@ impl Election {
     }
 
     fn is_listening(&self) -> bool {
-        self.advert_timer().is_some() && self.stalls.is_listening()
+        self.phase.advert_timer().is_some() && self.stalls.is_listening()
     }
 
     /// Whether the instance is a stalled master, which must listen for another master before it advertises or
     /// announces its VIPs.
     pub fn is_stalled(&self, now: Instant) -> bool {
-        self.advert_timer().is_some_and(|timer| self.stalls.is_stalled(now, &self.settings, timer))
+        self.phase.advert_timer().is_some_and(|timer| self.stalls.is_stalled(now, &self.settings, timer))
     }
 
     /// Returns the last time in which the instance, as MASTER, missed so many adverts that a peer may have taken over.
@@ -965,7 +838,7 @@ impl Election {
             }
         } else if !self.stays_by_lease(now, peer, advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
-            parting_advert::send(self, now, Some(peer), out);
+            self.send_parting_advert(now, Some(peer), out);
             self.yield_to(now, peer, advert.interval, out);
         }
     }
@@ -986,22 +859,6 @@ impl Election {
     /// Sets whether the instance is in a sync group, which then decides when it may become MASTER.
     pub fn set_grouped(&mut self, grouped: bool) {
         self.grouped = grouped;
-    }
-
-    /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
-    pub fn is_ready_to_claim(&self) -> bool {
-        self.conditions.may_be_master() && self.backup_timer().is_some_and(BackupTimer::is_ready)
-    }
-
-    /// Whether the instance is a backup that only its skew time still keeps from claiming the VIPs, if anything does.
-    pub fn is_about_to_claim(&self) -> bool {
-        let Some(timer) = self.backup_timer() else { return false };
-        self.conditions.may_be_master() && (timer.is_ready() || timer.wait() == Wait::Skew)
-    }
-
-    /// Whether the instance is a backup that accepts a current master.
-    pub fn follows_a_master(&self) -> bool {
-        matches!(self.phase, Phase::Backup(_)) && self.master().is_some()
     }
 
     /// Restarts the expired master-down timer, because other members of the sync group still have a master.
@@ -1077,30 +934,39 @@ impl Election {
     /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
     /// time of the lowest priority.
     pub(crate) fn handover_time(&self) -> Duration {
-        self.waits().of(Wait::Handover)
-    }
-
-    /// Whether an advert shows a master that hands the VIPs back after a switchover: this node is reclaiming them, or
-    /// holds while that master drops its priority to 1.
-    fn is_offered(&self, sender: Peer) -> bool {
-        let is_reclaiming = self.switchover_role.is_reclaiming();
-        let is_handed_back =
-            self.conditions.admin_state == AdminState::Hold && self.master.has_dropped_to_lowest(sender);
-        sender.priority < self.conditions.priority && (is_reclaiming || is_handed_back)
+        self.backup().waits().of(Wait::Handover)
     }
 
     /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
     fn expire_master(&mut self, now: Instant) {
-        if !self.conditions.may_be_master() && self.has_timer_expired(now) {
+        if !self.conditions.may_be_master() && self.backup().has_timer_expired(now) {
             self.master.forget();
         }
     }
 }
 
-/// What `drain_connections` needs around an election. See also [`parting_advert`].
+/// What `drain_connections` needs around an election.
 impl Election {
-    /// Sends one advert through the parent of the instance's VMAC, if it has one.
-    pub(super) fn send_bypassing_vmac(&mut self, now: Instant, priority: Priority, out: &mut dyn Effects) {
+    /// Sends the last advert of a master that is about to yield. The winner forwards connections only to a router that
+    /// has advertised, and may have given this one up as failed. The successor in a switchover needs no such advert.
+    /// `winner` is `None` if only another member of the sync group has lost.
+    pub(crate) fn send_parting_advert(&mut self, now: Instant, winner: Option<Peer>, out: &mut dyn Effects) {
+        let is_commanded = self.conditions.admin_state == AdminState::Yielding || self.is_handing_over();
+        if self.settings.drain_connections.is_some() && self.is_master() && !is_commanded {
+            self.send_losing_advert(now, winner, out);
+        }
+    }
+
+    /// Repeats the parting advert for the master that a backup follows, which has not received it.
+    pub(crate) fn repeat_parting_advert(&mut self, now: Instant, out: &mut dyn Effects) {
+        if let Some(winner) = self.backup().active_master() {
+            self.send_losing_advert(now, Some(winner), out);
+        }
+    }
+
+    /// The advert leaves through the parent of a VMAC, so that it shows the MAC address to forward to.
+    fn send_losing_advert(&mut self, now: Instant, winner: Option<Peer>, out: &mut dyn Effects) {
+        let Some(priority) = self.contest().losing_priority(winner) else { return };
         let usual = self.conditions.path.clone();
         if let Some(path) = &mut self.conditions.path {
             path.interface = path.vmac_parent.or(path.interface);
@@ -1109,10 +975,13 @@ impl Election {
         self.conditions.path = usual;
     }
 
-    /// Whether this master has preempted `address` less than an advert interval ago.
-    pub(super) fn has_just_preempted(&self, now: Instant, address: IpAddr) -> bool {
+    /// Whether an advert is the last one of a master that this one has just preempted. That is no split brain, and the
+    /// VIPs have just been announced.
+    fn is_parting_advert(&self, now: Instant, sender: IpAddr) -> bool {
         let interval = self.settings.advert_interval.duration();
-        self.advert_timer().is_some_and(|timer| timer.has_just_preempted(now, address, interval))
+        self.settings.drain_connections.is_some()
+            && !self.settings.higher_prio_send_advert
+            && self.phase.advert_timer().is_some_and(|timer| timer.has_just_preempted(now, sender, interval))
     }
 
     /// Lets a master advertise that has been waiting for its rules after a pause.
@@ -1122,21 +991,9 @@ impl Election {
         }
     }
 
-    /// Returns when to call [`Self::take_due_inquiry`].
-    #[inline]
-    pub(crate) fn inquiry_deadline(&self) -> Option<Instant> {
-        self.settings.drain_connections?;
-        let timer = self.backup_timer()?;
-        if timer.wait() != Wait::MasterDown || !self.conditions.may_be_master() {
-            return None;
-        }
-        let lead = INQUIRY_LEAD.min(self.master.interval().duration() / 2);
-        Some(self.master.overdue_at()?.max(timer.expiry(self.waits()) - lead))
-    }
-
     /// Returns the address of a silent master from which this backup is about to take over, once for each silence.
     pub(crate) fn take_due_inquiry(&mut self, now: Instant) -> Option<IpAddr> {
-        if self.inquiry_deadline()? <= now { self.master.take_inquiry() } else { None }
+        if self.backup().inquiry_deadline()? <= now { self.master.take_inquiry() } else { None }
     }
 }
 
@@ -1149,7 +1006,7 @@ impl Election {
         out.apply(self, Effect::ReportState);
     }
 
-    /// Records the first acceptable advert, and whether its sender resigns again. No advert is answered.
+    /// No advert is answered during a handover.
     fn receive_in_handover(
         &mut self,
         mut handover: Handover,
@@ -1157,17 +1014,14 @@ impl Election {
         from: IpAddr,
         advert: &ReceivedAdvert<'_>,
     ) {
-        if handover.successor().is_some() {
-            handover.record_later_advert(advert.priority);
-        } else if let WirePriority::Is(priority) = advert.priority {
-            let peer = Peer { address: from, priority };
-            if self.switchover_role.refuses(priority) {
-                self.set_switchover_role(SwitchoverRole::Refused(from, priority));
-            } else if handover.is_offer() || self.peer_wins(peer) {
-                info!(instance = %self.name, "{from} is taking over with priority {priority}");
-                handover.accept_successor(now, Successor { peer, interval: advert.interval });
-            }
+        if let WirePriority::Is(priority) = advert.priority
+            && handover.successor().is_none()
+            && self.switchover_role.refuses(priority)
+        {
+            self.switchover_role = SwitchoverRole::Refused(from, priority);
+            return;
         }
+        handover.record_advert(now, from, advert, self.contest());
         self.phase = Phase::Leaving(handover);
     }
 
@@ -1175,11 +1029,10 @@ impl Election {
     /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
     fn send_last_advert(&self, handover: Handover, now: Instant, out: &mut dyn Effects) {
         let Some(successor) = handover.successor() else { return };
-        if !self.settings.higher_prio_send_advert || handover.has_successor_resigned() {
-            return;
-        }
-
-        if let Some(priority) = parting_advert::losing_priority(self, Some(successor.peer)) {
+        if self.settings.higher_prio_send_advert
+            && !handover.has_successor_resigned()
+            && let Some(priority) = self.contest().losing_priority(Some(successor.peer))
+        {
             self.send(now, WirePriority::Is(priority), out);
         }
     }
@@ -1203,50 +1056,27 @@ impl Election {
 
     /// Returns since when a master has been advertising without a stall or a handover.
     pub fn advertising_since(&self) -> Option<Instant> {
-        self.advert_timer().map(AdvertTimer::since)
+        self.phase.advert_timer().map(AdvertTimer::since)
     }
 
     /// Restores the master down timer of a backup that is in its skew time, but no longer outranks the master that has
     /// advertised since its priority 0.
     pub(super) fn accept_master_unless_outranked(&mut self) {
-        if let Phase::Backup(mut timer) = self.phase
-            && timer.wait() == Wait::Skew
-            && let Some(master) = timer.live_lower_master()
-            && self.accepts_master(master.priority)
+        if let Some(master) = self.backup().master_to_accept()
+            && let Phase::Backup(timer) = &mut self.phase
         {
             self.master.accept(master, self.master.interval());
             timer.follow_master(timer.since(), None);
-            self.phase = Phase::Backup(timer);
         }
     }
 }
 
 /// Services and the etcd lease. An instance that needs a lease stays BACKUP until it has a valid one.
 impl Election {
-    fn record_other_master(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &ReceivedAdvert<'_>) {
-        let address = datagram.source;
-        match advert.priority {
-            WirePriority::Is(priority) => {
-                let arrived_at = arrival_time(now, datagram.waited, advert.interval);
-                self.other_masters.record_advert(Peer { address, priority }, advert.interval, arrived_at);
-            }
-            WirePriority::Release => self.other_masters.record_resignation(address),
-        }
-    }
-
-    /// Returns when `master` will have been silent for the master down interval. That is when a backup takes over, so
-    /// the services of a failover wait no longer than its election.
-    fn silent_at(&self, master: &OtherMaster) -> Instant {
-        master.arrived_at() + self.waits().master_down(master.interval())
-    }
-
-    fn live_masters(&self, now: Instant) -> impl Iterator<Item = &OtherMaster> {
-        self.other_masters.iter().filter(move |master| now < self.silent_at(master))
-    }
-
     /// Returns another master that may run the services, and when it will have fallen silent.
     pub fn other_master(&self, now: Instant) -> Option<(Peer, Instant)> {
-        self.live_masters(now).next().map(|master| (master.peer(), self.silent_at(master)))
+        let waits = self.backup().waits();
+        self.other_masters.live(now, waits).next().map(|master| (master.peer(), master.silent_at(waits)))
     }
 
     /// Returns the master to which this one, which has services, has lost the election.
@@ -1255,7 +1085,9 @@ impl Election {
     }
 
     fn winner(&self, now: Instant) -> Option<&OtherMaster> {
-        self.live_masters(now).find(|master| master.has_won() && self.peer_wins(master.peer()))
+        self.other_masters
+            .live(now, self.backup().waits())
+            .find(|master| master.has_won() && self.contest().is_won_by(master.peer()))
     }
 
     /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising. `challenger` is the
@@ -1264,12 +1096,7 @@ impl Election {
         if self.is_master() && !self.is_withheld {
             out.apply(self, Effect::RemoveVips);
             self.is_withheld = true;
-            let is_leaving = matches!(self.switchover_role, SwitchoverRole::Leaving { .. });
-            self.reason = match challenger {
-                _ if is_leaving => self.switchover_role.reason(None),
-                Some(Peer { address, priority }) => Reason::HigherPriority(address, priority),
-                None => Reason::Services,
-            };
+            self.reason = self.switchover_role.withholding_reason(challenger);
             info!(instance = %self.name, "withholding the VIPs until the services run");
             out.apply(self, Effect::ReportState);
         }
@@ -1298,45 +1125,20 @@ impl Election {
         self.resign(now, Wait::MasterDown, Reason::Services, out);
     }
 
+    pub fn lease(&self) -> LeaseStatus {
+        self.lease
+    }
+
     /// Gives access to the lease. A master that no longer has a valid one must then call [`Self::leave_without_lease`].
     pub fn lease_mut(&mut self) -> &mut LeaseStatus {
         &mut self.lease
-    }
-
-    /// Whether the instance needs a lease and does not have it.
-    pub fn lacks_lease(&self) -> bool {
-        self.lease == LeaseStatus::Lacking
-    }
-
-    /// Whether another master has advertised since the lease was last verified in etcd.
-    pub fn doubts_lease(&self) -> bool {
-        matches!(self.lease, LeaseStatus::Valid { is_doubted: true, .. })
-    }
-
-    /// Whether the instance has won the election and only waits for its lease.
-    pub fn waits_for_lease(&self) -> bool {
-        self.lacks_lease() && self.backup_timer().is_some_and(BackupTimer::is_ready)
     }
 
     /// Records that the master-down timer has expired. The etcd lease is then requested until a master advertises.
     pub fn wait_for_lease(&mut self, now: Instant) {
         let Phase::Backup(timer) = &mut self.phase else { return };
         timer.wait_for_lease(now);
-        match timer.live_lower_master() {
-            Some(Peer { address: from, priority }) => {
-                info!(
-                    instance = %self.name,
-                    "{from} is MASTER with the lower priority {priority}; requesting its lease"
-                );
-            }
-            None => info!(instance = %self.name, "no advert from a master; requesting the lease"),
-        }
-    }
-
-    /// Returns the lower-priority master whose etcd lease this instance is waiting for. That master stops its
-    /// services before it releases the lease.
-    pub fn preempted_master(&self) -> Option<Peer> {
-        if self.waits_for_lease() { self.backup_timer()?.live_lower_master() } else { None }
+        self.backup().log_lease_request();
     }
 
     /// Leaves MASTER for a higher-priority node, which advertises or has requested the lease. The priority 0 advert
@@ -1345,7 +1147,7 @@ impl Election {
         if self.is_master()
             && let Some(&winner) = self.winner(now)
         {
-            self.log_lost_election(winner.peer());
+            self.contest().log_loss(winner.peer());
             self.send_resignation(now, out);
             self.yield_to(now, winner.peer(), winner.interval(), out);
         } else {
@@ -1367,24 +1169,12 @@ impl Election {
             return false;
         }
 
-        let Peer { address: from, priority } = peer;
         let since = out.record_second_master(self, peer, interval);
-        if since.is_some_and(|since| now.since(since) >= LEASELESS_MASTER_TIMEOUT) {
-            warn!(
-                instance = %self.name,
-                "{from} keeps advertising without the lease; falling back to the VRRP election"
-            );
-            return false;
+        let stays = self.contest().is_decided_by_lease(now, peer, since);
+        if stays && out.may_log(PacketMessage::SecondMaster) {
+            self.contest().log_win_by_lease(peer);
         }
-
-        if out.may_log(PacketMessage::SecondMaster) {
-            info!(
-                instance = %self.name,
-                "{from} advertises with priority {priority}; staying MASTER, because this node holds the \
-                 lease"
-            );
-        }
-        true
+        stays
     }
 
     /// Leaves MASTER and removes the VIPs at once, because this node's etcd lease has ended.
@@ -1417,12 +1207,7 @@ impl Election {
 
     /// Returns the instance's VRRP state. See also [`Self::reported_state`].
     pub fn state(&self) -> State {
-        match self.phase {
-            Phase::Init => State::Init,
-            Phase::Fault(_) => State::Fault,
-            Phase::Backup(_) => State::Backup,
-            Phase::Master(_) | Phase::Leaving(_) => State::Master,
-        }
+        self.phase.state()
     }
 
     /// Returns the state for notify scripts and FIFOs. A master that is handing its VIPs over appears as BACKUP, so
@@ -1447,7 +1232,7 @@ impl Election {
     /// Whether the instance is a master that is neither listening after a stall nor handing its VIPs over.
     #[inline]
     pub(super) fn is_advertising(&self) -> bool {
-        self.advert_timer().is_some() && !self.stalls.is_listening()
+        self.phase.advert_timer().is_some() && !self.stalls.is_listening()
     }
 
     /// Whether `vrrp_startup_delay` is still running, during which received packets are ignored.
@@ -1465,56 +1250,27 @@ impl Election {
 
     /// Returns the source address of adverts, if there is one.
     pub fn source(&self) -> Option<IpAddr> {
-        self.conditions.path.as_ref().map(|path| path.source)
+        self.conditions.source()
     }
 
     /// Returns the address and priority of the master that the instance currently accepts.
     pub fn master(&self) -> Option<Peer> {
-        if self.waits_for_lease() { None } else { self.master.current() }
+        self.backup().master()
     }
 
-    /// Like [`Self::master`], but also while the instance waits for its lease.
+    /// Returns the accepted master, also while the instance waits for its lease, and what is known of the last one.
     #[inline]
-    pub(super) fn accepted_master(&self) -> Option<Peer> {
-        self.master.current()
+    pub fn known_master(&self) -> &KnownMaster {
+        &self.master
     }
 
-    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
-    pub fn active_master(&self) -> Option<Peer> {
-        if self.backup_timer()?.wait() != Wait::MasterDown {
-            return None;
-        }
-        self.master().or_else(|| self.preempted_master())
-    }
-
-    /// Returns the router from which a backup would take over now.
-    pub fn predecessor(&self, now: Instant) -> Option<Predecessor> {
-        self.takeover_cause(now)?.predecessor()
-    }
-
-    /// Returns when a backup will take over from a predecessor that is alive, if that is within two advert intervals.
-    pub fn imminent_takeover(&self, now: Instant) -> Option<Instant> {
-        let is_silent = matches!(self.predecessor(now)?, Predecessor::Silent { .. });
-        if is_silent || !self.conditions.may_be_master() || self.is_ready_to_claim() {
-            return None;
-        }
-        self.deadline().filter(|at| *at <= now + self.master.interval().duration() * 2)
-    }
-
-    /// Returns the priority of the last master that the instance accepted, even if that master is gone.
-    pub fn last_master(&self) -> Option<Priority> {
-        self.master.last_priority()
-    }
-
-    /// Returns the interval on which the master-down timer is based: the last master's, or the instance's
-    /// own.
-    pub fn master_interval(&self) -> AdvertInterval {
-        self.master.interval()
+    fn watch_rules(&self) -> WatchRules<'_> {
+        WatchRules::new(&self.settings, self.quiet_until)
     }
 
     /// Returns when the instance last advertised; `None` if it is not MASTER, or is handing its VIPs over.
     pub fn last_advert(&self) -> Option<Instant> {
-        self.advert_timer().map(AdvertTimer::last_advert)
+        self.phase.advert_timer().map(AdvertTimer::last_advert)
     }
 
     /// Returns whether the instance receives valid adverts from a master.
@@ -1523,20 +1279,11 @@ impl Election {
             Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
             Phase::Init => self.after_stop.map_or(Adverts::Unknown, |watch| watch.at(now)),
             Phase::Fault(_) => Adverts::Unknown,
-            Phase::Backup(timer) => match timer.lower_master_until() {
-                Some(until) if now < until => AdvertWatch::new(timer.lower_master(), until).at(now),
-                _ => self.watch(self.active_master(), timer.silent_since(), self.master.interval()).at(now),
-            },
+            Phase::Backup(_) => self.backup().adverts(now, self.watch_rules()),
             Phase::Master(_) | Phase::Leaving(_) => match self.conditions.awaited_master {
                 Some(awaited) => Adverts::From(awaited.peer.address, awaited.peer.priority),
                 None => Adverts::Absent,
             },
         }
-    }
-
-    /// The timeout is that of the lowest priority, so that every backup has had the time to take over.
-    fn watch(&self, sender: Option<Peer>, since: Instant, interval: AdvertInterval) -> AdvertWatch {
-        let timeout = master_down(Priority::clamped(1), interval, self.settings.down_timer_adverts);
-        AdvertWatch::new(sender, since.max(self.quiet_until) + timeout)
     }
 }

@@ -7,7 +7,6 @@ use vrrpd_model::units::{Instant, Priority, skew};
 
 use super::election::{Effects, Election};
 use super::handover::Handover;
-use super::parting_advert;
 
 /// How long after the end of its skew time a successor's first advert may arrive.
 const SUCCESSOR_DELAY: Duration = Duration::from_millis(50);
@@ -39,7 +38,7 @@ pub fn join_overlap(election: &mut Election, now: Instant, out: &mut dyn Effects
     if let Some(handover) = election.handover_mut() {
         handover.begin_overlap(now);
     } else if election.is_master() {
-        parting_advert::send(election, now, None, out);
+        election.send_parting_advert(now, None, out);
         election.begin_handover(Handover::preemption(election.settings(), now, None), out);
     }
 }

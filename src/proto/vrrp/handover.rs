@@ -4,12 +4,15 @@
 //! The overlap, in which both nodes have the VIPs, is as short as possible. This node's kernel still answers ARP and
 //! sends from the virtual MAC address, which can attract new clients and the switch.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::config::{DrainScope, GlobalDefs, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
+use super::contest::Contest;
 use super::state::Peer;
+use crate::packet::ReceivedAdvert;
 
 /// The time in which a successor adds and announces the VIPs after its advert.
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(50);
@@ -98,15 +101,26 @@ impl Handover {
         }
     }
 
-    /// Records the first acceptable advert.
-    pub(super) fn accept_successor(&mut self, now: Instant, successor: Successor) {
-        self.successor = Some(successor);
-        self.begin_overlap(now);
-    }
+    /// Records the first acceptable advert, and whether its sender resigns again.
+    pub(super) fn record_advert(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+        contest: Contest<'_>,
+    ) {
+        if self.successor.is_some() {
+            self.has_successor_resigned = advert.priority == WirePriority::Release;
+            return;
+        }
 
-    /// Records an advert that follows the successor's first one.
-    pub(super) fn record_later_advert(&mut self, priority: WirePriority) {
-        self.has_successor_resigned = priority == WirePriority::Release;
+        let WirePriority::Is(priority) = advert.priority else { return };
+        let peer = Peer { address: from, priority };
+        if self.is_offer || contest.is_won_by(peer) {
+            contest.log_successor(peer);
+            self.successor = Some(Successor { peer, interval: advert.interval });
+            self.begin_overlap(now);
+        }
     }
 
     /// Records the successor's announcement of the last VIP. It begins the overlap if the successor's advert was lost.

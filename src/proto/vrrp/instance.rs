@@ -169,7 +169,7 @@ impl Instance {
         let may_be_ahead = self.is_from_reload
             && is_in_maintenance
             && self.election.reason() == Reason::Start
-            && self.election.last_master().is_none();
+            && self.election.known_master().last_priority().is_none();
         match self.election.adverts(now) {
             Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
             // The maintenance must not end on the evidence of earlier adverts.

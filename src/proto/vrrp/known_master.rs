@@ -2,14 +2,15 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::{AdvertInterval, Instant, Priority};
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version};
 
+use super::predecessor::Predecessor;
 use super::state::Peer;
-use super::takeover_cause::Predecessor;
 
 /// The accepted master, and what remains known of it when it is gone.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct KnownMaster {
+pub struct KnownMaster {
     current: Option<Peer>,
     /// The priority of the last master, however long ago it advertised.
     last_priority: Option<Priority>,
@@ -74,6 +75,15 @@ impl KnownMaster {
         self.current = None;
     }
 
+    /// Switches from the settings `before` a reload to those `after` it. Only VRRPv3 learns the interval from a master.
+    pub(super) fn reconfigure(&mut self, before: &VrrpInstance, after: &VrrpInstance, is_backup: bool) {
+        let stays_v3 = before.version() == Version::V3 && after.version() == Version::V3;
+        let keeps_learned_interval = stays_v3 && is_backup && self.current.is_some();
+        if !keeps_learned_interval {
+            self.use_own_interval(after.advert_interval);
+        }
+    }
+
     pub(super) fn use_own_interval(&mut self, interval: AdvertInterval) {
         self.interval = interval;
     }
@@ -83,12 +93,14 @@ impl KnownMaster {
         self.current
     }
 
-    pub(super) fn last_priority(&self) -> Option<Priority> {
+    /// Returns the priority of the last master, even if that master is gone.
+    pub fn last_priority(&self) -> Option<Priority> {
         self.last_priority
     }
 
+    /// Returns the interval on which the master-down timer is based.
     #[inline]
-    pub(super) fn interval(&self) -> AdvertInterval {
+    pub fn interval(&self) -> AdvertInterval {
         self.interval
     }
 

@@ -2,9 +2,12 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::{AdvertInterval, Instant};
+use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
 use super::state::Peer;
+use super::timing::arrival_time;
+use super::wait::Waits;
+use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Limit on the tracked routers, because a sender can forge any number of addresses.
 const MAX_MASTERS: usize = 8;
@@ -28,8 +31,10 @@ impl OtherMaster {
         self.interval
     }
 
-    pub(super) fn arrived_at(&self) -> Instant {
-        self.arrived_at
+    /// Returns when the router will have been silent for the master down interval. That is when a backup takes over, so
+    /// the services of a failover wait no longer than its election.
+    pub(super) fn silent_at(&self, waits: Waits<'_>) -> Instant {
+        self.arrived_at + waits.master_down(self.interval)
     }
 
     pub(super) fn has_won(&self) -> bool {
@@ -44,7 +49,18 @@ pub(super) struct OtherMasters {
 }
 
 impl OtherMasters {
-    pub(super) fn record_advert(&mut self, peer: Peer, interval: AdvertInterval, arrived_at: Instant) {
+    pub(super) fn record(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &ReceivedAdvert<'_>) {
+        let address = datagram.source;
+        match advert.priority {
+            WirePriority::Is(priority) => {
+                let arrived_at = arrival_time(now, datagram.waited, advert.interval);
+                self.record_advert(Peer { address, priority }, advert.interval, arrived_at);
+            }
+            WirePriority::Release => self.masters.retain(|master| master.peer.address != address),
+        }
+    }
+
+    fn record_advert(&mut self, peer: Peer, interval: AdvertInterval, arrived_at: Instant) {
         let latest = OtherMaster { peer, interval, arrived_at, has_won: false };
         if let Some(known) = self.find(peer.address) {
             *known = latest;
@@ -62,12 +78,9 @@ impl OtherMasters {
         }
     }
 
-    pub(super) fn record_resignation(&mut self, address: IpAddr) {
-        self.masters.retain(|master| master.peer.address != address);
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = &OtherMaster> {
-        self.masters.iter()
+    /// Iterates over the routers that have not fallen silent.
+    pub(super) fn live(&self, now: Instant, waits: Waits<'_>) -> impl Iterator<Item = &OtherMaster> {
+        self.masters.iter().filter(move |master| now < master.silent_at(waits))
     }
 
     fn find(&mut self, address: IpAddr) -> Option<&mut OtherMaster> {
@@ -94,9 +107,9 @@ mod tests {
             let now = Instant::ZERO + Duration::from_secs(host.into());
             masters.record_advert(peer(1), interval, now);
             masters.record_advert(peer(host), interval, now);
-            assert!(masters.iter().any(|master| master.peer() == peer(1)), "after host {host}");
+            assert!(masters.masters.iter().any(|master| master.peer() == peer(1)), "after host {host}");
         }
 
-        assert_eq!(masters.iter().count(), MAX_MASTERS);
+        assert_eq!(masters.masters.len(), MAX_MASTERS);
     }
 }

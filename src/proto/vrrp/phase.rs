@@ -4,6 +4,7 @@ use super::advert_timer::AdvertTimer;
 use super::advert_watch::AdvertWatch;
 use super::backup_timer::BackupTimer;
 use super::handover::Handover;
+use super::state::State;
 
 /// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
 /// therefore cannot fire.
@@ -15,6 +16,32 @@ pub(super) enum Phase {
     Master(AdvertTimer),
     /// With `fast_handover`: still MASTER, but silent until the successor has the VIPs.
     Leaving(Handover),
+}
+
+impl Phase {
+    pub(super) fn state(&self) -> State {
+        match self {
+            Self::Init => State::Init,
+            Self::Fault(_) => State::Fault,
+            Self::Backup(_) => State::Backup,
+            Self::Master(_) | Self::Leaving(_) => State::Master,
+        }
+    }
+
+    #[inline]
+    pub(super) fn backup_timer(&self) -> Option<&BackupTimer> {
+        if let Self::Backup(timer) = self { Some(timer) } else { None }
+    }
+
+    #[inline]
+    pub(super) fn backup_timer_mut(&mut self) -> Option<&mut BackupTimer> {
+        if let Self::Backup(timer) = self { Some(timer) } else { None }
+    }
+
+    #[inline]
+    pub(super) fn advert_timer(&self) -> Option<&AdvertTimer> {
+        if let Self::Master(timer) = self { Some(timer) } else { None }
+    }
 }
 
 /// The state of an instance's etcd lease.
@@ -34,9 +61,19 @@ pub enum LeaseStatus {
 }
 
 impl LeaseStatus {
+    /// Whether the instance needs a lease and does not have it.
+    pub fn is_lacking(self) -> bool {
+        self == Self::Lacking
+    }
+
+    /// Whether another master has advertised since the lease was last verified in etcd.
+    pub fn is_doubted(self) -> bool {
+        matches!(self, Self::Valid { is_doubted: true, .. })
+    }
+
     /// Sets whether the lease is valid. A doubt about a valid lease remains.
     pub fn set(&mut self, is_valid: bool, is_without_etcd: bool) {
-        let is_doubted = matches!(self, Self::Valid { is_doubted: true, .. });
+        let is_doubted = self.is_doubted();
         *self = if is_valid { Self::Valid { is_doubted, is_without_etcd } } else { Self::Lacking };
     }
 

@@ -3,16 +3,27 @@
 use std::time::Duration;
 
 use tracing::warn;
-use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::config::{Preemption, VrrpInstance};
 use vrrpd_model::units::{Instant, master_down};
 
 use super::advert_timer::AdvertTimer;
 use super::hiccup::{Hiccup, HiccupCause};
+use super::phase::LeaseStatus;
 use super::timing::{min_peer_timeout, stall_threshold};
 
 /// How long the first advert from a VMAC after a pause waits for the rules of `drain_connections`, which usually take a few
 /// milliseconds. That advert draws the clients of an interim master, whose connections the kernel would otherwise reset.
 const RULES_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Returns how long a stalled master waits for the adverts of a peer that may have replaced it. One that would
+/// preempt that peer reads only the queued adverts, because a wait could itself make the peer take over.
+pub(super) fn listening_time(settings: &VrrpInstance, lease: LeaseStatus) -> Duration {
+    if settings.preemption == Preemption::Never || lease != LeaseStatus::Unneeded {
+        settings.advert_interval.duration()
+    } else {
+        Duration::ZERO
+    }
+}
 
 /// The stalls of one instance. Each method takes the timer of its present time as MASTER.
 #[derive(Debug, Default)]

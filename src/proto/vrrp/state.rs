@@ -82,3 +82,13 @@ impl From<Peer> for (IpAddr, Priority) {
         (peer.address, peer.priority)
     }
 }
+
+/// How a member of a sync group leaves MASTER after another member has left it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepDown {
+    /// Leave MASTER without a priority 0 advert, because a higher-priority router is MASTER already.
+    Silent,
+    /// The whole sync group resigns. Each member sends a priority 0 advert, and becomes MASTER again after its skew
+    /// time unless a peer takes over.
+    Resign,
+}

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::Priority;
 
 use super::reason::Reason;
+use super::state::Peer;
 
 /// What an instance does for an operator command that moves its VIPs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,6 +46,15 @@ impl SwitchoverRole {
 
     pub(crate) fn overrules(self) -> bool {
         self == Self::Reclaiming { overrules: true }
+    }
+
+    /// Returns why a master withholds its VIPs. `challenger` is the master for which its services are stopping, if any.
+    pub(super) fn withholding_reason(self, challenger: Option<Peer>) -> Reason {
+        match (self, challenger) {
+            (Self::Leaving { .. }, _) => self.reason(None),
+            (_, Some(Peer { address, priority })) => Reason::HigherPriority(address, priority),
+            (_, None) => Reason::Services,
+        }
     }
 
     /// Returns the reason for leaving MASTER without an advert from a successor, which is `usual` except in an

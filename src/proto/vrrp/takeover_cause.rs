@@ -7,27 +7,10 @@ use vrrpd_model::units::Instant;
 
 use super::backup_timer::BackupTimer;
 use super::known_master::KnownMaster;
+use super::predecessor::Predecessor;
 use super::reason::Reason;
 use super::switchover_role::SwitchoverRole;
 use super::wait::{Wait, Waits};
-
-/// The router from which a backup takes over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Predecessor {
-    /// It has sent priority 0.
-    Resigned(IpAddr),
-    /// It is still advertising, with a lower priority.
-    Preempted(IpAddr),
-    /// Its adverts have ceased. It has failed, or has a hiccup.
-    Silent { address: IpAddr, last_advert: Instant },
-}
-
-impl Predecessor {
-    pub fn address(self) -> IpAddr {
-        let (Self::Resigned(address) | Self::Preempted(address) | Self::Silent { address, .. }) = self;
-        address
-    }
-}
 
 /// The circumstances in which a backup would become MASTER at one moment. It is displayed as the reason for the log.
 pub(super) struct TakeoverCause {
@@ -87,6 +70,11 @@ impl TakeoverCause {
         } else {
             self.master.silent()
         }
+    }
+
+    /// Returns the address of a predecessor that is still advertising.
+    pub(super) fn preempted(&self) -> Option<IpAddr> {
+        if let Predecessor::Preempted(address) = self.predecessor()? { Some(address) } else { None }
     }
 
     fn master_address(&self) -> Option<IpAddr> {

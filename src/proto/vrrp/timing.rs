@@ -5,6 +5,8 @@ use std::time::Duration;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, Instant};
 
+/// Minimum time between two answers to lower-priority or priority 0 adverts.
+pub(super) const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// Returns how long a master may go without advertising before it assumes that a peer has taken over. With a short
 /// advert interval this is two intervals longer, because peers that were paused too wait that much longer.
 pub(super) fn stall_threshold(settings: &VrrpInstance) -> Duration {
@@ -44,4 +46,10 @@ pub(super) fn lead(groups: usize, interval: Duration) -> Duration {
     let (position, round) = (groups as u32 % POSITIONS, groups as u32 / POSITIONS);
     // Two batches with exactly the same deadline would be treated as a single batch, and moved again.
     BATCH_GAP.min(interval / (2 * POSITIONS)) * position + Duration::from_nanos(round.into())
+}
+
+/// Returns the minimum time between two answers to priority 0 adverts. A backup that gets no answer becomes MASTER after
+/// its skew time, which for most priorities is at least this gap.
+pub(super) fn release_answer_gap(interval: AdvertInterval) -> Duration {
+    ANSWER_GAP.min(interval.duration() / 256)
 }

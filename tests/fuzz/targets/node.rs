@@ -133,7 +133,7 @@ impl Node {
         service.polls().instances.complete(future);
         service.polls().servers.complete(future);
         service.polls().nodes.complete(future);
-        service.problems_polled(future, self.engine.view().problems(self.now, 0).0);
+        service.problems_polled(future, self.engine.problems(self.now, 0).0);
         service
     }
 }

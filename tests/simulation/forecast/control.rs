@@ -52,7 +52,7 @@ impl Control {
         let mut problems = Vec::new();
         let mut cursor = Some(0);
         while let Some(first) = cursor {
-            let (page, next) = engine.view().problems(now, first);
+            let (page, next) = engine.problems(now, first);
             problems.extend(page);
             cursor = next;
         }

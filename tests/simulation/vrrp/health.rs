@@ -24,7 +24,7 @@ const CHECK: &str = "vrrp_script haproxy {\n script /bin/true\n interval 1\n}\n"
 fn pages(engine: &Engine, now: Instant) -> Vec<Vec<Problem>> {
     let (mut pages, mut from) = (Vec::new(), Some(0));
     while let Some(cursor) = from {
-        let (page, next) = engine.view().problems(now, cursor);
+        let (page, next) = engine.problems(now, cursor);
         pages.push(page);
         from = next;
     }

@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     fn problems(&self, host: usize) -> Vec<(Code, Severity)> {
-        let (problems, _) = self.lan.hosts()[host].engine().unwrap().view().problems(self.lan.now(), 0);
+        let (problems, _) = self.lan.hosts()[host].engine().unwrap().problems(self.lan.now(), 0);
         problems.iter().map(|problem| (problem.code(), problem.severity())).collect()
     }
 

@@ -1,10 +1,10 @@
 //! Tests of AgentX responses. The request bytes were captured from net-snmp 5.9.3.
 
 use super::*;
+use crate::mib::objects::Table;
+use crate::mib::value::Value;
+use crate::mib::variable::Variable;
 use crate::snmp::message::{HEADER_LEN, Header};
-use crate::snmp::objects::Table;
-use crate::snmp::value::Value;
-use crate::snmp::variable::Variable;
 
 const K: [u32; 9] = [1, 3, 6, 1, 4, 1, 9586, 100, 5];
 

@@ -20,13 +20,13 @@ use super::bfd_buffers;
 use super::bfd_reports::BfdReports;
 use crate::daemon::ipc::bfd::{Config, FromBfd, STANDBY_HEARTBEAT, ToBfd};
 use crate::daemon::ipc::vrrp::WorkerConfig;
-use crate::daemon::process::child::{Child, has_hung_up, heartbeat_file};
 use crate::daemon::process::exec::{self, InheritableFds};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::Restart;
-use crate::daemon::process::role::Role;
 use crate::daemon::process::signals;
-use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
+use crate::daemon::subprocess::child::{Child, has_hung_up, heartbeat_file};
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::{Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{InheritedBfd, OpenBfd};
 use crate::dump::Dump;
 

@@ -9,12 +9,12 @@ use vrrpd_sys::log::{LogRelay, LogSettings};
 
 use crate::daemon::ipc::checker::{FromChecker, ProbeSetup, ToChecker};
 use crate::daemon::ipc::vrrp::WorkerConfig;
-use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::privileges::Privileges;
-use crate::daemon::process::role::Role;
 use crate::daemon::process::signals;
-use crate::daemon::process::supervised::WorkerKind;
+use crate::daemon::subprocess::child::{Child, heartbeat_file};
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::WorkerKind;
 
 /// The log settings and the sockets with which the supervisor starts each checker process.
 pub(super) struct Kind {

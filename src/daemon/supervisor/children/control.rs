@@ -31,11 +31,11 @@ use super::connections::Connections;
 use super::listeners::Listeners;
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::vrrp::WorkerConfig;
-use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::pid_files::ChildPidFile;
-use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind, sleep_until};
+use crate::daemon::subprocess::child::{Child, heartbeat_file};
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::{Condition, Event, Supervised, WorkerKind, sleep_until};
 use crate::daemon::supervisor::history::HistoryStore;
 use crate::daemon::workers::control::EmbeddedServer;
 

@@ -22,7 +22,7 @@ use super::vrrp::{AfterExit, VrrpProcess};
 use crate::daemon::ipc::control::{FromControl, ToControl};
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
 use crate::daemon::process::exec::InheritableFds;
-use crate::daemon::process::supervised::{ChildExit, Event};
+use crate::daemon::subprocess::supervised::{ChildExit, Event};
 use crate::daemon::supervisor::node_alerts::NodeAlerts;
 use crate::daemon::supervisor::upgrade::{OpenFiles, UpgradeHandover};
 use crate::dump::Dump;

@@ -17,13 +17,15 @@ use vrrpd_sys::log::LogSettings;
 use super::needs;
 use crate::daemon::ipc::state_file::StateFile;
 use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, ToVrrp};
-use crate::daemon::process::child::Child;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
-use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{ChildExit, Condition, Event, KILL_TIMEOUT, Supervised, WorkerKind};
+use crate::daemon::subprocess::child::Child;
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::{
+    ChildExit, Condition, Event, KILL_TIMEOUT, Supervised, WorkerKind,
+};
 use crate::daemon::supervisor::upgrade::OpenFiles;
 use crate::daemon::systemd;
 use crate::exit::Exit;

@@ -18,7 +18,7 @@ use vrrpd_sys::kernel;
 use super::admin_state::{AdminStore, AfterWrite};
 use super::socket::{CommandId, CommandSocket, Received, Requester};
 use crate::daemon::process::pid_paths::PidPaths;
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
 /// The command socket, the commands in progress, and the administrative state.

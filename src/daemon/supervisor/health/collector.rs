@@ -12,7 +12,7 @@ use super::edits::EditCheck;
 use super::poll::Poll;
 use super::processes::Process;
 use crate::daemon::ipc::vrrp::{StoredConfig, ToVrrp};
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 use crate::daemon::supervisor::children::Children;
 use crate::daemon::supervisor::commands::Commands;
 use crate::daemon::supervisor::reload::Reload;

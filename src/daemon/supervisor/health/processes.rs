@@ -6,7 +6,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
 
 use crate::daemon::process::heartbeat;
-use crate::daemon::process::supervised::Condition;
+use crate::daemon::subprocess::supervised::Condition;
 
 /// How long a worker that is starting or applying a reload may leave a query unanswered.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);

@@ -18,7 +18,7 @@ use vrrpd_sys::notify::Alert;
 use super::messages::{self, NamedChange};
 use super::tracker::{Change, Entry, Tracker};
 use crate::daemon::ipc::vrrp::{NodeAlertUpdate, ToVrrp};
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 
 /// Limit on the sentence of an alert, in bytes. It fits into one line of an email.
 const MAX_SENTENCE_LEN: usize = 800;

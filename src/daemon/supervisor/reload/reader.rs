@@ -14,7 +14,7 @@ use vrrpd_host::resources::shortage;
 use vrrpd_proto::plan::{Plan, RejectionCode};
 
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
-use crate::daemon::process::role::Role;
+use crate::daemon::subprocess::role::Role;
 use crate::daemon::systemd;
 use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, ReadStep, UnusableConfig};
 

@@ -22,7 +22,7 @@ use super::review::{self, Review, Running};
 use super::schedule::ScheduledReload;
 use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 use crate::daemon::supervisor::upgrade::UpgradeHandover;
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, UnusableConfig};

@@ -26,11 +26,11 @@ use super::preflight::PreparedConfig;
 use super::{cutover, rollback};
 use crate::cli::Options;
 use crate::daemon::ipc::state_records::{Records, read_whole};
-use crate::daemon::process::child::has_hung_up;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::procfs::Stat;
-use crate::daemon::process::supervised::KILL_TIMEOUT;
 use crate::daemon::process::{exec, signals};
+use crate::daemon::subprocess::child::has_hung_up;
+use crate::daemon::subprocess::supervised::KILL_TIMEOUT;
 
 /// The state and the open file descriptors that the previous binary has passed to this one in an upgrade.
 pub(crate) struct InheritedState {

@@ -20,10 +20,10 @@ use vrrpd_sys::os::{self, Forked};
 use super::handover::UpgradeHandover;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
-use crate::daemon::process::child::has_hung_up;
 use crate::daemon::process::exec;
-use crate::daemon::process::role::{self, Role};
 use crate::daemon::process::signals::raise_sigterm;
+use crate::daemon::subprocess::child::has_hung_up;
+use crate::daemon::subprocess::role::{self, Role};
 use crate::daemon::systemd;
 use crate::exit::Exit;
 

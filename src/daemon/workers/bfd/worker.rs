@@ -35,7 +35,8 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::Signalled;
-use crate::daemon::process::{heartbeat, role, wall_clock};
+use crate::daemon::process::{heartbeat, wall_clock};
+use crate::daemon::subprocess::role;
 use crate::dump::{Dump, bfd_data};
 use crate::exit::Exit;
 

@@ -20,7 +20,7 @@ use vrrpd_sys::script::{Group, NotifyRun, ScriptPermissions, Starter};
 
 use crate::daemon::ipc::checker_resume::{Resume, ResumeUpdate, RunningScript};
 use crate::daemon::process::procfs::{ProcessId, Stat};
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -41,7 +41,8 @@ use crate::daemon::process::other_daemon::wait_for_exit;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
-use crate::daemon::process::{heartbeat, role, wall_clock};
+use crate::daemon::process::{heartbeat, wall_clock};
+use crate::daemon::subprocess::role;
 use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
 use crate::exit::Exit;
 

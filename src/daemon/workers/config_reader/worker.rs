@@ -14,7 +14,7 @@ use super::request::ReadRequest;
 use super::result::ReadResult;
 use crate::daemon::ipc::channel;
 use crate::daemon::process::privileges::Privileges;
-use crate::daemon::process::role;
+use crate::daemon::subprocess::role;
 use crate::exit::Exit;
 
 /// Memory limit of the process that reads a configuration: many times what 50,000 VRRP instances need.

@@ -30,7 +30,8 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::run::run_child;
-use crate::daemon::process::{heartbeat, role, wall_clock};
+use crate::daemon::process::{heartbeat, wall_clock};
+use crate::daemon::subprocess::role;
 use crate::exit::Exit;
 
 /// Time without a client after which the control process exits; a little over Prometheus's default scrape interval.

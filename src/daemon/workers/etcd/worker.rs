@@ -19,7 +19,7 @@ use super::transport::Transport;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::etcd::{FromClient, Request};
 use crate::daemon::process::confinement::Confinement;
-use crate::daemon::process::role;
+use crate::daemon::subprocess::role;
 use crate::exit::Exit;
 
 /// Idle time after which the etcd client process exits.

@@ -289,7 +289,7 @@ fn backup_links(engine: &Engine) -> Vec<IfIndex> {
 fn masters_by_vip(engine: &Engine) -> FxHashMap<IpAddr, IpAddr> {
     let mut masters = FxHashMap::default();
     for instance in engine.instances() {
-        if let Some(master) = instance.election().active_master() {
+        if let Some(master) = instance.election().backup().active_master() {
             masters.extend(
                 instance.settings().all_addresses().map(|vip| (vip.prefix.address(), master.address)),
             );

@@ -21,11 +21,11 @@ use vrrpd_sys::kernel;
 
 use super::tokens::Tokens;
 use crate::daemon::ipc::etcd::{FromClient, Request};
-use crate::daemon::process::child::Child;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::pid_files::ChildPidFile;
-use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::subprocess::child::Child;
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::{Event, Supervised, WorkerKind};
 use crate::daemon::workers::etcd::cache::EtcdCache;
 
 /// Delay before a client process is started after one has crashed.

@@ -33,7 +33,7 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate};
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::supervised::sleep_until;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -39,9 +39,9 @@ use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, Start, ToVrrp, WorkerConfig};
 use crate::daemon::process::context::Context;
-use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{self, Signalled, Signals};
+use crate::daemon::subprocess::role;
 use crate::dump::{Dump, DumpWriter};
 use crate::exit::Exit;
 
@@ -416,7 +416,7 @@ impl Worker {
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();
-                let (mut problems, next) = self.driver.engine().view().problems(now, first);
+                let (mut problems, next) = self.driver.engine().problems(now, first);
                 if first == 0 {
                     problems.extend(self.driver.problems());
                     problems.extend(self.executor.problems(now, self.driver.engine()));

@@ -154,7 +154,7 @@ impl ServiceMove {
         let master = match (instance.state(), instance.adverts(now)) {
             // A master with a fault enters FAULT as soon as it releases the VIP.
             (State::Fault, Adverts::From(address, priority)) => Some(Peer { address, priority }),
-            _ => instance.election().active_master(),
+            _ => instance.election().backup().active_master(),
         };
         let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
         let change = watch.observe(master.map(|peer| peer.address));

@@ -435,7 +435,7 @@ impl Switchover {
             }
             Stage::Released => {
                 let is_settled = |member: &Instance| {
-                    member.election().follows_a_master() || member.state() == State::Fault
+                    member.election().backup().follows_a_master() || member.state() == State::Fault
                 };
                 (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
             }

@@ -131,7 +131,7 @@ impl<'a> Unit<'a> {
 
     /// Whether every instance is a backup that accepts a current master.
     pub(super) fn follows_a_master(self) -> bool {
-        self.instances().all(|member| member.election().follows_a_master())
+        self.instances().all(|member| member.election().backup().follows_a_master())
     }
 
     /// Returns the engine requests that give each instance the part that `of` derives for it.
@@ -146,8 +146,11 @@ impl<'a> Unit<'a> {
             let (address, priority) = match instance.election().switchover_role() {
                 SwitchoverRole::Refused(address, priority) => (address, priority),
                 SwitchoverRole::Leaving { refuses, .. } => {
-                    let master =
-                        instance.election().active_master().filter(|peer| refuses.contains(peer.priority))?;
+                    let master = instance
+                        .election()
+                        .backup()
+                        .active_master()
+                        .filter(|peer| refuses.contains(peer.priority))?;
                     (master.address, master.priority)
                 }
                 SwitchoverRole::Idle | SwitchoverRole::Reclaiming { .. } => return None,
@@ -161,7 +164,7 @@ impl<'a> Unit<'a> {
         self.instances().any(|instance| {
             matches!(instance.election().switchover_role(), SwitchoverRole::Leaving { refuses, .. } if !refuses.is_empty())
                 && instance.state() == State::Backup
-                && instance.election().active_master().is_none()
+                && instance.election().backup().active_master().is_none()
         })
     }
 
@@ -198,7 +201,7 @@ impl<'a> Unit<'a> {
     pub(super) fn current_master(self) -> CurrentMaster {
         self.instances()
             .find_map(|instance| instance.election().master())
-            .or_else(|| self.instances().find_map(|instance| instance.election().preempted_master()))
+            .or_else(|| self.instances().find_map(|instance| instance.election().backup().preempted_master()))
             .map(Into::into)
     }
 

@@ -2,7 +2,6 @@
 
 mod blocked_vips;
 mod default_routes;
-mod impairments;
 mod mismatch;
 mod page;
 mod services;
@@ -11,6 +10,5 @@ mod tracked;
 
 pub use blocked_vips::blocked_vips;
 pub use default_routes::{DefaultRoute, DefaultRoutes};
-pub(super) use impairments::Impairments;
 pub(super) use page::ProblemView;
 pub use stray_vips::stray_vips;

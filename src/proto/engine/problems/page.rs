@@ -6,12 +6,12 @@ use vrrpd_model::config::Preemption;
 use vrrpd_model::text::{Redacted, name_argument};
 use vrrpd_model::units::Instant;
 
-use super::impairments::Impairment;
 use super::mismatch;
 use super::services::{ServiceView, unmonitored};
 use super::tracked::TrackedView;
 use crate::engine::assess::lacks_unicast_source;
 use crate::engine::commands::CommandInfo;
+use crate::engine::impairments::Impairment;
 use crate::engine::takeover_status::TakeoverStatus;
 use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, merge};
@@ -241,7 +241,7 @@ impl ProblemView<'_> {
     fn rejects_master(&self, members: &[Slot]) -> bool {
         let mut instances = members.iter().map(|slot| &self.engine.instances[*slot]);
         instances.clone().any(|instance| instance.conflicts().any(|(_, conflict)| conflict.shows_master()))
-            && !instances.any(|instance| instance.election().follows_a_master())
+            && !instances.any(|instance| instance.election().backup().follows_a_master())
     }
 
     /// Returns the problems that an instance or sync group would have if it were not in maintenance.
@@ -325,7 +325,7 @@ fn endangers_master(problem: &Problem) -> bool {
 fn would_preempt(instance: &Instance) -> bool {
     let election = instance.election();
     instance.settings().preemption != Preemption::Never
-        && election.active_master().is_some_and(|master| master.priority < election.priority())
+        && election.backup().active_master().is_some_and(|master| master.priority < election.priority())
 }
 
 const STARVED: &str = "it cannot be started because the host is out of processes, memory or file descriptors";

@@ -4,8 +4,8 @@ use vrrpd_model::config::{RoleChecks, VrrpInstance};
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Family, IfName, Instant};
 
-use super::impairments::{Impairment, Source};
 use crate::engine::assess::Tracked;
+use crate::engine::impairments::{Impairment, Source};
 use crate::engine::tracking::{Tracking, Tracks};
 use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE, Severity};
 use crate::track::{Interfaces, RunEnd, ScriptMonitor, ScriptState};

@@ -430,7 +430,8 @@ impl TakeoverEntry {
             AppliedLease { valid_until: lease.valid_until(), is_without_etcd: lease.is_held_without_etcd() };
         let is_valid = current.valid_until.is_some();
         let before = std::mem::replace(&mut self.applied, current);
-        if before == current && self.elections(cx.view).all(|member| member.lacks_lease() != is_valid) {
+        if before == current && self.elections(cx.view).all(|member| member.lease().is_lacking() != is_valid)
+        {
             return false;
         }
 
@@ -472,7 +473,7 @@ impl TakeoverEntry {
         let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
 
         for slot in &self.members {
-            if view.instance(*slot).election().doubts_lease() {
+            if view.instance(*slot).election().lease().is_doubted() {
                 lease.record_rival();
                 cx.effects.push(TakeoverEffect::ClearDoubt(*slot));
             }
@@ -501,7 +502,7 @@ impl TakeoverEntry {
     /// Sends the etcd probe if it is due.
     pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let node = self.node_name(cx.view);
-        let followers = self.elections(cx.view).filter(|member| member.follows_a_master());
+        let followers = self.elections(cx.view).filter(|member| member.backup().follows_a_master());
         let master_down = followers.map(master_down_interval).max();
 
         let Some(session) = &mut self.session else { return };
@@ -536,11 +537,12 @@ impl TakeoverEntry {
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
         let may_compete = !is_backing_off && !is_stopping;
         let priority = self.elections(view).map(Election::priority).min().unwrap_or(Priority::DEFAULT);
-        let is_elected = may_compete && self.elections(view).all(Election::is_ready_to_claim);
+        let is_elected =
+            may_compete && self.elections(view).all(|member| member.backup().is_ready_to_claim());
         if !is_master && !is_elected {
             return if !self.services.is_stopped() {
                 Intent::Keep
-            } else if may_compete && self.elections(view).all(Election::is_about_to_claim) {
+            } else if may_compete && self.elections(view).all(|member| member.backup().is_about_to_claim()) {
                 Intent::Prepare(priority)
             } else {
                 Intent::Release
@@ -560,7 +562,7 @@ impl TakeoverEntry {
     fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Challenge> {
         // Each of these instances outranks its peer, so their minimum outranks the minimum of the peers.
         // Instances that receive no adverts have no peer to compare with.
-        let preempting = self.elections(view).filter(|member| member.preempted_master().is_some());
+        let preempting = self.elections(view).filter(|member| member.backup().preempted_master().is_some());
         let priority = preempting.map(Election::priority).min()?;
         Some(Challenge { priority, is_manual: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
     }
@@ -857,7 +859,7 @@ fn is_deferring(slot: Slot, view: &dyn InstanceView) -> bool {
 }
 
 fn master_down_interval(member: &Election) -> Duration {
-    master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
+    master_down(member.priority(), member.known_master().interval(), member.settings().down_timer_adverts)
 }
 
 fn skew_time(member: &Election) -> Duration {

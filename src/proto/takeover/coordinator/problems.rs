@@ -25,10 +25,10 @@ pub(crate) fn lease_problems<'a, I: Iterator<Item = &'a Instance>>(
 ) -> Vec<Problem> {
     let Some(session) = entry.session() else { return Vec::new() };
     let is_master = members().any(Instance::is_master);
-    let is_preempting = members().any(|member| member.election().preempted_master().is_some());
+    let is_preempting = members().any(|member| member.election().backup().preempted_master().is_some());
     let has_no_master = session.lease().blocked_by().is_some() && !is_master && !is_preempting;
     let silence = members().map(silence_before_election).min().unwrap_or_default();
-    let has_other_master = members().any(|member| member.election().follows_a_master());
+    let has_other_master = members().any(|member| member.election().backup().follows_a_master());
 
     let mut problems = fencing_problems(entry, has_other_master);
     if let Some(problem) = etcd_unavailable(now, entry.name(), session, has_no_master) {
@@ -87,7 +87,7 @@ fn lease_missing(now: Instant, name: &str, session: &EtcdSession, silence: Durat
 
 /// Returns for how long a MASTER has at least been dead when its backup's master down timer expires.
 fn silence_before_election(backup: &Instance) -> Duration {
-    backup.election().master_interval().duration()
+    backup.election().known_master().interval().duration()
         * u32::from(backup.settings().down_timer_adverts.saturating_sub(1))
 }
 

@@ -192,12 +192,12 @@ fn late_wakeup_extends_the_timeout_of_a_lower_priority_master_once() {
     instance.election_mut().lease_mut().set(false, false);
     receive(&mut instance, 50, BELOW, 255, &mut Vec::new());
     instance.election_mut().wait_for_lease(at(3_700));
-    assert!(instance.election().preempted_master().is_some());
+    assert!(instance.election().backup().preempted_master().is_some());
     let late = Duration::from_secs(4);
     for (now, is_excused, is_heard) in [(8_000, true, true), (9_000, false, true), (10_000, false, false)] {
         assert_eq!(instance.election_mut().handle_late_wakeup(at(now), late), is_excused, "{now}");
         instance.due(at(now), &mut Vec::new());
-        assert_eq!(instance.election().preempted_master().is_some(), is_heard, "{now}");
+        assert_eq!(instance.election().backup().preempted_master().is_some(), is_heard, "{now}");
     }
 }
 

@@ -14,12 +14,12 @@ use super::settings::ClientSettings;
 use crate::daemon::ipc::check_client::{
     FromCheckClient, Job, MAX_REASON_LEN, RunId, RunReport, ToCheckClient,
 };
-use crate::daemon::process::child::Child;
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::pid_files::ChildPidFile;
-use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Event, Supervised, WorkerKind, sleep_until};
 use crate::daemon::process::tls_reader::TlsReader;
+use crate::daemon::subprocess::child::Child;
+use crate::daemon::subprocess::role::Role;
+use crate::daemon::subprocess::supervised::{Event, Supervised, WorkerKind, sleep_until};
 
 /// The settings with which each client process is started; `None` while no check needs one.
 struct Kind(Option<ClientSettings>);

@@ -20,8 +20,8 @@ use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::check_client::{
     FromCheckClient, Job, MAX_RESULTS_PER_MESSAGE, RunId, RunReport, RunRequest, Setup, ToCheckClient,
 };
-use crate::daemon::process::role;
-use crate::daemon::process::supervised::sleep_until;
+use crate::daemon::subprocess::role;
+use crate::daemon::subprocess::supervised::sleep_until;
 use crate::daemon::workers::checker::executor::Executor;
 use crate::exit::Exit;
 

@@ -52,7 +52,7 @@ fn a_failing_probe_is_the_cause_of_the_fault_and_of_the_problem() {
     assert!(report(&mut host, 5_000, false).is_empty());
     assert_eq!(report(&mut host, 6_000, false), ["V2 sends 0", "V2 removes", "V2 FAULT"]);
     assert_eq!(host.causes, [format!("V2: check check failed: {REFUSED}")]);
-    let (problems, _) = host.engine.view().problems(at(6_000), 0);
+    let (problems, _) = host.engine.problems(at(6_000), 0);
     assert_eq!(problems[0].cause(), format!("Health check check failed: {REFUSED}"));
     assert!(problems[0].special_remedy().unwrap().contains("`probe`"));
 }

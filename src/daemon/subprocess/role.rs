@@ -15,10 +15,10 @@ use tokio::process::Command;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{os, seccomp};
 
-use super::confinement::Confinement;
-use super::signals;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::check_client::Setup;
+use crate::daemon::process::confinement::Confinement;
+use crate::daemon::process::signals;
 
 /// Magic bytes on a child process's standard input, followed by the kind of process to run.
 const MAGIC: &[u8; 16] = b"\0vrrpd\0your role";

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use vrrpd_model::config::{Command, Model, Prefix, SyncGroup};
 use vrrpd_model::units::IfName;
 
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::value::{Value, keepalived_oid};
-use crate::snmp::variable::Variable;
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::value::{Value, keepalived_oid};
+use crate::mib::variable::Variable;
 
 /// Maps the name of each sync group member to its group.
 pub(super) fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {

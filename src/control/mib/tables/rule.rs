@@ -3,9 +3,9 @@
 use vrrpd_model::config::{Model, Prefix, Rule, RuleAction};
 
 use super::columns::{numbered, vrrp};
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::value::Value;
-use crate::snmp::variable::NumberType;
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::value::Value;
+use crate::mib::variable::NumberType;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(8);

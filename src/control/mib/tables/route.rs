@@ -5,9 +5,9 @@ use vrrpd_model::config::{Encap, Model, Realms, Route, RouteMetric, RouteTable};
 use vrrpd_model::units::IfName;
 
 use super::columns::{numbered, scope, vrrp};
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::value::Value;
-use crate::snmp::variable::Variable;
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::value::Value;
+use crate::mib::variable::Variable;
 
 pub(super) fn tables(model: &Model) -> [Table; 2] {
     let (mut routes, mut hops) = (vrrp(7), vrrp(11));

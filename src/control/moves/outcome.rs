@@ -27,7 +27,7 @@ const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is
 
 /// The VRRP engine's reply to a command, with what the other nodes have reported since.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Conclusion {
+pub(super) struct Conclusion {
     reply: OperatorReply,
     /// In the order of [`handed_over`].
     progress: Vec<Progress>,
@@ -36,24 +36,24 @@ pub(crate) struct Conclusion {
 
 impl Conclusion {
     /// Creates the conclusion of a command for which no other node was polled.
-    pub(crate) fn unreported(reply: OperatorReply) -> Self {
+    pub(super) fn unreported(reply: OperatorReply) -> Self {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
         Self::new(reply, progress, PeerNames::default())
     }
 
     /// `progress` is in the order of [`handed_over`].
-    pub(crate) fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
+    pub(super) fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
         Self { reply, progress, peers }
     }
 
     /// Whether the command has moved VIPs to another node.
-    pub(crate) fn has_handed_over(&self) -> bool {
+    pub(super) fn has_handed_over(&self) -> bool {
         !self.progress.is_empty()
     }
 
     /// Records which nodes have answered a client probe, so that the message no longer calls their health unverified.
     /// The keys of `holders` are the names of instances and sync groups.
-    pub(crate) fn record_answers(&mut self, holders: &HashMap<&str, &str>) {
+    pub(super) fn record_answers(&mut self, holders: &HashMap<&str, &str>) {
         let OperatorReply::Ended(outcomes) = &self.reply else { return };
         let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
         for ((name, outcome), progress) in moved.zip(&mut self.progress) {
@@ -65,12 +65,12 @@ impl Conclusion {
         }
     }
 
-    pub(crate) fn outcome(&self) -> Outcome {
+    pub(super) fn outcome(&self) -> Outcome {
         confirmed_outcome_of(&self.reply, &self.progress, &self.peers)
     }
 
     /// Like [`Self::outcome`], but tells what has become of a handover that no client probe is asked about.
-    pub(crate) fn unverified_outcome(&self) -> Outcome {
+    pub(super) fn unverified_outcome(&self) -> Outcome {
         let (state, message) = match self.outcome() {
             Outcome::Done(message) if self.has_handed_over() => (MoveState::Unverified, message),
             Outcome::Failed(message) if self.has_handed_over() => (MoveState::Failed, message),
@@ -128,14 +128,14 @@ fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &Pe
 }
 
 /// Returns the instances and sync groups that a command has moved to another node.
-pub(crate) fn handed_over(reply: &OperatorReply) -> Vec<String> {
+pub(super) fn handed_over(reply: &OperatorReply) -> Vec<String> {
     let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
     let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
     moved.map(|(name, _)| name.to_string()).collect()
 }
 
 /// Whether a command has put an instance into maintenance without a handover.
-pub(crate) fn enters_maintenance(reply: &OperatorReply) -> bool {
+pub(super) fn enters_maintenance(reply: &OperatorReply) -> bool {
     has_outcome(reply, |outcome| {
         matches!(outcome, TargetOutcome::InMaintenance(_) | TargetOutcome::ForcedOut(_))
     })
@@ -153,7 +153,7 @@ fn has_outcome(reply: &OperatorReply, is_match: fn(&TargetOutcome) -> bool) -> b
 }
 
 /// Returns the addresses of the peers that the message for `reply` names.
-pub(crate) fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
+pub(super) fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
     let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
     let peers: BTreeSet<IpAddr> = outcomes.iter().filter_map(|(_, outcome)| peer_of(outcome)).collect();
     peers.into_iter().collect()
@@ -247,6 +247,7 @@ fn reported_message(name: &str, outcome: &TargetOutcome, peer: &str, progress: &
 
 /// Describes an outcome by what this node has observed. `peer` is the name for the result of [`peer_of`].
 fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
+    let argument = name_argument(name);
     let master_text = |adverts: &Adverts| match adverts {
         Adverts::From(_, priority) => format!("{peer} is MASTER with priority {priority}"),
         Adverts::Absent => "no other node is advertising as MASTER".to_owned(),
@@ -269,7 +270,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::NotMaster(state, adverts) => {
             format!(
-                "{name} is {state} on this node, and {}; `vrrpd why {name}` shows the cause",
+                "{name} is {state} on this node, and {}; `vrrpd why {argument}` shows the cause",
                 master_text(adverts)
             )
         }
@@ -361,7 +362,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             )
         }
         TargetOutcome::LeaseUnavailable(error) => format!(
-            "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
+            "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {argument} \
              --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::FenceAgentRunning => format!(
@@ -374,7 +375,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         ),
         TargetOutcome::EtcdUnreachable => format!(
             "{name}: still MASTER, because etcd is unavailable here, and no other node can take over without it. `vrrpd \
-             status` shows the cause, and `vrrpd maintenance on {name} --force` releases the VIP anyway. {FENCING_RISK}"
+             status` shows the cause, and `vrrpd maintenance on {argument} --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(master)),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
@@ -387,18 +388,21 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         TargetOutcome::StaysBackup(ours, Adverts::From(_, theirs)) => format!(
             "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. If `vrrpd status` \
              shows a failure or maintenance on this node, resolve that first. Otherwise, run \
-             `vrrpd switchover {name}` on {peer}"
+             `vrrpd switchover {argument}` on {peer}"
         ),
         TargetOutcome::StaysBackup(_, adverts) => {
-            format!("{name} is not MASTER, and {}; `vrrpd why {name}` shows the cause", master_text(adverts))
+            format!(
+                "{name} is not MASTER, and {}; `vrrpd why {argument}` shows the cause",
+                master_text(adverts)
+            )
         }
         TargetOutcome::StaysInFault(adverts) => format!(
-            "{name} is in FAULT and cannot take over; {}. `vrrpd why {name}` shows the cause. After a repair, the VIP \
+            "{name} is in FAULT and cannot take over; {}. `vrrpd why {argument}` shows the cause. After a repair, the VIP \
              can return without another command",
             master_text(adverts)
         ),
         TargetOutcome::RejoinedInFault(adverts) => format!(
-            "{name} is out of maintenance, but in FAULT; {}. `vrrpd why {name}` shows the cause",
+            "{name} is out of maintenance, but in FAULT; {}. `vrrpd why {argument}` shows the cause",
             master_text(adverts)
         ),
         TargetOutcome::Fenced(node, outcome) => match outcome {
@@ -446,8 +450,10 @@ fn handover_text(peer: &str, master: CurrentMaster, gap: Duration) -> String {
 }
 
 fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
-    let maintenance =
-        |limit: &str| format!("This node stays in maintenance until {limit}`vrrpd maintenance off {name}`");
+    let argument = name_argument(name);
+    let maintenance = |limit: &str| {
+        format!("This node stays in maintenance until {limit}`vrrpd maintenance off {argument}`")
+    };
     match way_back {
         Failback::MaintenanceOff => maintenance(""),
         Failback::MaintenanceOffOrAt(end) => {
@@ -455,10 +461,10 @@ fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
         }
         Failback::MaintenanceOffOrBoot => maintenance("the next reboot or "),
         Failback::SwitchoverBack => {
-            format!("To move the VIP back, run `vrrpd switchover --back {name}` on this node")
+            format!("To move the VIP back, run `vrrpd switchover --back {argument}` on this node")
         }
         Failback::SwitchoverOnPeer => {
-            format!("To move the VIP back, run `vrrpd switchover {name}` on {peer}")
+            format!("To move the VIP back, run `vrrpd switchover {argument}` on {peer}")
         }
     }
 }

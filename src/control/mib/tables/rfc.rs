@@ -6,9 +6,9 @@ use vrrpd_model::config::{Authentication, Model, Preemption, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Family, Version};
 
 use super::columns::numbered;
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::value::{VRRP_V2, VRRP_V3, Value};
-use crate::snmp::variable::{NumberType, Statistic, Variable};
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::value::{VRRP_V2, VRRP_V3, Value};
+use crate::mib::variable::{NumberType, Statistic, Variable};
 
 /// An SNMP `TimeStamp` of 0, which means that the event has not occurred.
 const NEVER: Value = Value::Ticks(0);

@@ -18,10 +18,10 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel;
 
 use super::child::{Child, ChildEvent};
-use super::exec::InheritableFds;
-use super::failures::FailureStreak;
-use super::pid_files::ChildPidFile;
-use super::respawn::{Restart, RestartPolicy, Restarts};
+use crate::daemon::process::exec::InheritableFds;
+use crate::daemon::process::failures::FailureStreak;
+use crate::daemon::process::pid_files::ChildPidFile;
+use crate::daemon::process::respawn::{Restart, RestartPolicy, Restarts};
 
 /// Timeout for the exit of a killed process. One in uninterruptible sleep may never exit.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(1);

@@ -11,9 +11,9 @@ use vrrpd_model::config::virtual_server::{
 use vrrpd_model::units::Family;
 
 use super::columns::{family, numbered};
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::value::{KEEPALIVED, Value};
-use crate::snmp::variable::{NumberType, Server, ServerVariable, Variable};
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::value::{KEEPALIVED, Value};
+use crate::mib::variable::{NumberType, Server, ServerVariable, Variable};
 
 fn check(rest: &[u32]) -> Table {
     Table::new(&[&KEEPALIVED[..], &[3], rest].concat())

@@ -9,8 +9,8 @@ use vrrpd_model::config::{
 use vrrpd_model::units::{AdvertInterval, IfName, Version};
 
 use super::columns::{groups, has_linkbeat, numbered, vrrp};
-use crate::snmp::objects::{RowBuilder, Table};
-use crate::snmp::variable::Variable;
+use crate::mib::objects::{RowBuilder, Table};
+use crate::mib::variable::Variable;
 
 /// The number of `vrrpInstanceTable` in the MIB's `vrrp` group.
 const INSTANCE_TABLE: u32 = 3;

@@ -98,7 +98,7 @@ pub(crate) enum NumberType {
 }
 
 impl NumberType {
-    pub(super) fn of(self, number: u64) -> Value {
+    pub(crate) fn of(self, number: u64) -> Value {
         match self {
             Self::Gauge => Value::gauge(number),
             Self::Counter => Value::counter(number),
@@ -131,7 +131,7 @@ pub(crate) enum Statistic {
 }
 
 impl Statistic {
-    pub(super) const fn of(self, counters: &Counters) -> u64 {
+    pub(crate) const fn of(self, counters: &Counters) -> u64 {
         match self {
             Self::BecameMaster => counters.became_master,
             Self::Received => counters.received,

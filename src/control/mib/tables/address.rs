@@ -4,9 +4,9 @@ use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::units::{Family, IfName};
 
 use super::columns::{numbered, scope, vrrp};
-use crate::snmp::objects::Table;
-use crate::snmp::value::Value;
-use crate::snmp::variable::Variable;
+use crate::mib::objects::Table;
+use crate::mib::value::Value;
+use crate::mib::variable::Variable;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(6);

@@ -10,6 +10,6 @@ pub(crate) fn root(place: &Place) -> String {
 }
 
 /// Converts a name to an object path element by replacing illegal characters with `_`.
-pub(super) fn element(name: &str) -> String {
+pub(crate) fn element(name: &str) -> String {
     name.chars().map(|character| if character.is_ascii_alphanumeric() { character } else { '_' }).collect()
 }

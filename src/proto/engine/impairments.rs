@@ -6,8 +6,8 @@ use rustc_hash::FxHashMap;
 use vrrpd_model::config::RoleChecks;
 use vrrpd_model::units::{Family, Instant};
 
+use super::assess::{Contribution, HostView, Tracked};
 use crate::drain::Health;
-use crate::engine::assess::{Contribution, HostView, Tracked};
 use crate::vrrp::{Fault, HiccupCause, InstanceId};
 
 /// How long an IPv6 instance without a source address counts as healthy. After a link flap, the kernel reports the new
@@ -60,12 +60,12 @@ impl Impairment {
 
 /// The impairments of all instances. A healthy instance has no entry.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Impairments(FxHashMap<InstanceId, Vec<Impairment>>);
+pub(super) struct Impairments(FxHashMap<InstanceId, Vec<Impairment>>);
 
 impl Impairments {
     /// Replaces the impairments of an instance. Those that it already had keep their start time. `is_initial` is set
     /// when the instance is being started or reconfigured.
-    pub(in crate::engine) fn record(
+    pub(super) fn record(
         &mut self,
         now: Instant,
         id: InstanceId,
@@ -88,12 +88,12 @@ impl Impairments {
         }
     }
 
-    pub(in crate::engine) fn remove(&mut self, id: InstanceId) {
+    pub(super) fn remove(&mut self, id: InstanceId) {
         self.0.remove(&id);
     }
 
     /// Iterates over the tracked objects that lower the priority of an instance.
-    pub(in crate::engine) fn penalties(&self, id: InstanceId) -> impl Iterator<Item = &Tracked> {
+    pub(super) fn penalties(&self, id: InstanceId) -> impl Iterator<Item = &Tracked> {
         self.of(id).iter().filter(|one| one.penalty.is_some()).filter_map(|one| match &one.source {
             Source::Tracked(tracked) => Some(tracked),
             Source::Instance(_) => None,
@@ -101,7 +101,7 @@ impl Impairments {
     }
 
     /// Returns whether an instance could serve its connections.
-    pub(in crate::engine) fn health(
+    pub(super) fn health(
         &self,
         now: Instant,
         id: InstanceId,
@@ -113,7 +113,7 @@ impl Impairments {
     }
 
     /// Returns the newest failure of a check or a link, with its start time.
-    pub(in crate::engine) fn possible_hiccup(&self, id: InstanceId) -> Option<(Instant, HiccupCause)> {
+    pub(super) fn possible_hiccup(&self, id: InstanceId) -> Option<(Instant, HiccupCause)> {
         let failures = self.of(id).iter().filter_map(|one| match &one.source {
             Source::Tracked(Tracked::Script(name)) => Some((one.since, HiccupCause::Check(name.clone()))),
             Source::Tracked(Tracked::Interface(name)) => Some((one.since, HiccupCause::Link(name.clone()))),

@@ -11,12 +11,11 @@ use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
 use vrrpd_proto::vrrp::{NodeAlert, RejectedAdvert};
 
+use super::events::{InstanceEvent, TrapEvent, group_changed};
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
 use crate::api::{Change, ErrorBody, Node, Verdict};
-use crate::dbus::InstanceEvent;
-use crate::snmp::{TrapEvent, group_changed};
 use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
 
 /// Number of state changes queued for a slow subscriber.
@@ -82,8 +81,12 @@ impl ControlService {
     /// Switches to another configuration, and reports the instances that it removes or adds.
     pub fn set_description(&self, description: Description) {
         for removed in self.update(|cache| cache.set_description(description)) {
+            let event = InstanceEvent::Removed {
+                identity: removed.identity,
+                reports_deleted: removed.reports_deleted,
+            };
             // There is no receiver without D-Bus.
-            let _ = self.bus_events.send(InstanceEvent::removed(&removed));
+            let _ = self.bus_events.send(event);
             self.queue_trap(|_| TrapEvent::Removed(Box::new(removed)));
         }
         for transition in self.update(StateCache::take_deferred) {
@@ -117,7 +120,7 @@ impl ControlService {
         self.generation.send_replace(None);
     }
 
-    pub(super) fn is_shut_down(&self) -> bool {
+    pub(crate) fn is_shut_down(&self) -> bool {
         self.generation.borrow().is_none()
     }
 
@@ -133,11 +136,11 @@ impl ControlService {
     }
 
     /// Subscribes to the state changes of instances and virtual servers.
-    pub(super) fn subscribe(&self) -> broadcast::Receiver<Change> {
+    pub(crate) fn subscribe(&self) -> broadcast::Receiver<Change> {
         self.changes.subscribe()
     }
 
-    pub(super) fn connection_limits(&self) -> &Rc<ConnectionLimits> {
+    pub(crate) fn connection_limits(&self) -> &Rc<ConnectionLimits> {
         &self.connections
     }
 
@@ -235,7 +238,7 @@ impl ControlService {
 
     /// Returns the current [`StateCache::node`], or `None` if the VRRP process does not respond. It polls the other nodes
     /// if their last reports show an outage, which may have ended since. Like [`Needs::Nodes`], this is not for TCP clients.
-    pub(super) async fn confirmed_status(
+    pub(crate) async fn confirmed_status(
         &self,
         name: Option<&str>,
         max_age: Duration,
@@ -252,7 +255,7 @@ impl ControlService {
     }
 
     /// Polls the other nodes without waiting for slow or dead ones. Each reply is recorded as it arrives.
-    pub(super) async fn poll_nodes_briefly(&self) {
+    pub(crate) async fn poll_nodes_briefly(&self) {
         drop(timeout(BRIEF_POLL_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
     }
 

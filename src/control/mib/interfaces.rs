@@ -42,7 +42,7 @@ impl Links {
         self.by_name.get(name).map_or(0, |(if_index, _)| *if_index)
     }
 
-    pub(super) fn mac_address(&self, name: &str) -> Option<[u8; 6]> {
+    pub(crate) fn mac_address(&self, name: &str) -> Option<[u8; 6]> {
         self.by_name.get(name).map(|(_, address)| *address)
     }
 }

@@ -17,10 +17,10 @@ use tracing::{debug, info, warn};
 use vrrpd_model::units::Instant;
 use vrrpd_sys::{kernel, os};
 
-use super::heartbeat::Heartbeat;
 use super::role::Role;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::{Records, StateFile};
+use crate::daemon::process::heartbeat::Heartbeat;
 
 /// Timeout for reading the last messages of a dead child. It only expires if another process holds the child's socket.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);

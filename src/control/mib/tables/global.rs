@@ -3,8 +3,8 @@
 use vrrpd_model::config::{DynamicInterfaces, GlobalDefs, Mail, Model, TableAtStop};
 
 use super::columns::{has_linkbeat, numbered};
-use crate::snmp::objects::Table;
-use crate::snmp::value::{Value, keepalived_oid};
+use crate::mib::objects::Table;
+use crate::mib::value::{Value, keepalived_oid};
 
 pub(super) fn tables(model: &Model, node: &str) -> Vec<Table> {
     let global = &model.global;

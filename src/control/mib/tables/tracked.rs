@@ -7,9 +7,9 @@ use vrrpd_model::config::{
 };
 
 use super::columns::{command, groups, numbered, vrrp};
+use crate::mib::objects::Table;
+use crate::mib::variable::Variable;
 use crate::privacy::{Audience, Client, OutputPolicy};
-use crate::snmp::objects::Table;
-use crate::snmp::variable::Variable;
 
 /// The interfaces, scripts, files and processes that an instance or sync group tracks. Each entry has a name, a
 /// weight, and whether the weight is reversed.
@@ -145,7 +145,7 @@ mod tests {
     use vrrpd_model::units::Weight;
 
     use super::*;
-    use crate::snmp::objects::Objects;
+    use crate::mib::objects::Objects;
 
     #[test]
     fn probes_are_shown_as_the_command_of_their_check() {

@@ -3,12 +3,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::message::Exception;
-use super::value::{MIBS, Oid, Value};
+use super::value::{Exception, MIBS, Oid, Value};
 use super::variable::Variable;
 
 /// A callback that returns the current value of a [`Variable`], or `None` if the value is not known.
-pub(super) type Resolver<'f> = &'f dyn Fn(&Variable) -> Option<Value>;
+pub(crate) type Resolver<'f> = &'f dyn Fn(&Variable) -> Option<Value>;
 
 /// All SNMP objects of the daemon, as tables in OID order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,7 +15,7 @@ pub(crate) struct Objects(Vec<Table>);
 
 /// An SNMP table, or a group of scalars stored as one row with index 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Table {
+pub(crate) struct Table {
     /// The OID of the SNMP table's entry, to which the column number and row index are appended.
     entry: Oid,
     /// A bitmap of the column numbers that occur in any row of the SNMP table.
@@ -44,21 +43,21 @@ enum Cell {
 }
 
 /// A builder that adds cells to the last row of an SNMP table.
-pub(super) struct RowBuilder<'t>(&'t mut Table);
+pub(crate) struct RowBuilder<'t>(&'t mut Table);
 
 impl Table {
-    pub(super) fn new(entry: &[u32]) -> Self {
+    pub(crate) fn new(entry: &[u32]) -> Self {
         Self { entry: entry.to_vec(), columns: 0, rows: Vec::new() }
     }
 
     /// Appends a row to the SNMP table. Its index must be greater than those of all earlier rows.
-    pub(super) fn row(&mut self, index: &[u32]) -> RowBuilder<'_> {
+    pub(crate) fn row(&mut self, index: &[u32]) -> RowBuilder<'_> {
         self.rows.push(Row { index: index.into(), link: None, cells: Vec::new() });
         RowBuilder(self)
     }
 
     /// Appends a row whose index is the ifIndex of `link` followed by `index`.
-    pub(super) fn row_by_link(&mut self, link: &str, index: &[u32]) -> RowBuilder<'_> {
+    pub(crate) fn row_by_link(&mut self, link: &str, index: &[u32]) -> RowBuilder<'_> {
         self.rows.push(Row {
             index: [&[0], index].concat().into(),
             link: Some(link.into()),
@@ -127,45 +126,45 @@ impl RowBuilder<'_> {
         self
     }
 
-    pub(super) fn value(self, column: u8, value: Value) -> Self {
+    pub(crate) fn value(self, column: u8, value: Value) -> Self {
         self.put(column, &Cell::Constant(value))
     }
 
     /// Adds a constant cell to the SNMP table row, unless the value is `None`.
-    pub(super) fn optional(self, column: u8, value: Option<Value>) -> Self {
+    pub(crate) fn optional(self, column: u8, value: Option<Value>) -> Self {
         match value {
             Some(value) => self.value(column, value),
             None => self,
         }
     }
 
-    pub(super) fn text(self, column: u8, text: &str) -> Self {
+    pub(crate) fn text(self, column: u8, text: &str) -> Self {
         self.value(column, text.into())
     }
 
     /// Adds an SNMP `TruthValue` to the row: 1 for true, 2 for false.
-    pub(super) fn truth(self, column: u8, is_true: bool) -> Self {
+    pub(crate) fn truth(self, column: u8, is_true: bool) -> Self {
         self.value(column, Value::truth(is_true))
     }
 
     /// Adds a constant `INTEGER`, usually an enumeration value.
-    pub(super) fn integer(self, column: u8, number: impl TryInto<i32>) -> Self {
+    pub(crate) fn integer(self, column: u8, number: impl TryInto<i32>) -> Self {
         self.value(column, Value::integer(number))
     }
 
     /// Adds a constant `Gauge32` or `Unsigned32`.
-    pub(super) fn gauge(self, column: u8, number: impl TryInto<u32>) -> Self {
+    pub(crate) fn gauge(self, column: u8, number: impl TryInto<u32>) -> Self {
         self.value(column, Value::gauge(number))
     }
 
     /// Adds a cell to the SNMP table row whose value is looked up for each request.
-    pub(super) fn dynamic(self, column: u8, variable: Variable) -> Self {
+    pub(crate) fn dynamic(self, column: u8, variable: Variable) -> Self {
         self.put(column, &Cell::Dynamic(variable))
     }
 }
 
 impl Objects {
-    pub(super) fn new(mut tables: Vec<Table>) -> Self {
+    pub(crate) fn new(mut tables: Vec<Table>) -> Self {
         tables.retain(|table| table.columns != 0);
         // Include the first column in the key, because a table can lie between scalars of the same parent
         // OID.
@@ -180,14 +179,14 @@ impl Objects {
     }
 
     /// Returns the value of the object with this OID. At most one table has a column for an OID.
-    pub(super) fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
+    pub(crate) fn get(&self, name: &[u32], resolve: Resolver<'_>) -> Result<Value, Exception> {
         let mut results = self.0.iter().map(|table| table.get(name, resolve));
         results.find(|result| *result != Err(Exception::NoSuchObject)).unwrap_or(Err(Exception::NoSuchObject))
     }
 
     /// Implements SNMP GetNext: returns the first object after the OID `from`, or at that OID if `includes`
     /// is set.
-    pub(super) fn next(&self, from: &[u32], includes: bool, resolve: Resolver<'_>) -> Option<(Oid, Value)> {
+    pub(crate) fn next(&self, from: &[u32], includes: bool, resolve: Resolver<'_>) -> Option<(Oid, Value)> {
         self.0.iter().find_map(|table| table.next(from, includes, resolve))
     }
 
