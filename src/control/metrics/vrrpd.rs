@@ -1,7 +1,7 @@
 //! The `vrrpd_*` metrics of the daemon and its instances. They follow Prometheus's naming conventions: base
 //! units, `_total` and `_info`.
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, Reason, State};
 
@@ -34,28 +34,7 @@ pub(super) fn write(
     let help = "Whether this node holds the VIP or is eligible to take it over.";
     vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
 
-    let mut family =
-        out.counter("vrrpd_transitions_total", "State changes of the instance, by new state and reason.");
-    for (name, to, reason, count) in cache.transitions() {
-        family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
-    }
-    // Prometheus's `increase` misses the first event of a series that appears with the value 1.
-    for (described, _) in instances {
-        let automatic: &[&str] =
-            if described.has_failover { &[Reason::ClientProbe(None).code()] } else { &[] };
-        for (state, reasons) in [
-            (InstanceState::Backup, automatic),
-            (InstanceState::Master, &Reason::TAKEOVER_CODES[..]),
-            (InstanceState::Backup, &Reason::COMMANDED_CODES[..]),
-        ] {
-            for reason in
-                reasons.iter().filter(|reason| !cache.has_counted(&described.name, state.clone(), reason))
-            {
-                family.sample(&[("name", &described.name), ("to", state.as_str()), ("reason", reason)], 0);
-            }
-        }
-    }
-
+    transitions(out, cache, instances);
     adverts(out, &named);
     releases(out, &named);
     packet_errors(out, instances, &named);
@@ -127,6 +106,33 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
         "Unix time at which the instance entered its current state.",
     );
     named.write(since, |described, status| seconds(cache.entered(&described.name, status).0));
+}
+
+fn transitions(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
+    let mut family =
+        out.counter("vrrpd_transitions_total", "State changes of the instance, by new state and reason.");
+    let mut counted: FxHashMap<&str, Vec<(&str, &str)>> = FxHashMap::default();
+    for (name, to, reason, count) in cache.transitions() {
+        family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
+        counted.entry(name).or_default().push((to, reason));
+    }
+
+    // Prometheus's `increase` misses the first event of a series that appears with the value 1.
+    let (master, backup) = (InstanceState::Master, InstanceState::Backup);
+    for (described, _) in instances {
+        let counted = counted.remove(described.name.as_str()).unwrap_or_default();
+        let automatic: &[&str] =
+            if described.has_failover { &[Reason::ClientProbe(None).code()] } else { &[] };
+        for (to, reasons) in [
+            (backup.as_str(), automatic),
+            (master.as_str(), &Reason::TAKEOVER_CODES[..]),
+            (backup.as_str(), &Reason::COMMANDED_CODES[..]),
+        ] {
+            for &reason in reasons.iter().filter(|reason| !counted.contains(&(to, reason))) {
+                family.sample(&[("name", &described.name), ("to", to), ("reason", reason)], 0);
+            }
+        }
+    }
 }
 
 fn priorities(out: &mut Exposition, named: &Labelled<'_>) {

@@ -497,11 +497,6 @@ impl StateCache {
         self.transitions.iter().map(|((name, to, reason), count)| (&**name, to.as_str(), *reason, *count))
     }
 
-    /// Whether the instance `name` has ever entered `state` for `reason`.
-    pub(crate) fn has_counted(&self, name: &str, state: InstanceState, reason: &'static str) -> bool {
-        self.transitions.contains_key(&(name.into(), state, reason))
-    }
-
     pub(crate) fn clock(&self) -> WallClock {
         self.clock
     }

@@ -95,8 +95,13 @@ impl<'a> Unit<'a> {
         members: &[&'a str],
         now: DateTime<Utc>,
     ) -> Option<Self> {
-        // A member that follows its sync group adds nothing to the change of the member that leads.
         let all = members.iter().flat_map(|name| cache.changes_of(name));
+        // Most instances have hardly any history, and every scrape examines all of them.
+        if all.clone().count() < THRESHOLD {
+            return None;
+        }
+
+        // A member that follows its sync group adds nothing to the change of the member that leads.
         let mut changes: Vec<&Change> = all.filter(|change| change.election != Some(Reason::Group)).collect();
         if members.len() > 1 {
             changes.sort_by_key(|change| change.at);
