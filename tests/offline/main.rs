@@ -6,4 +6,5 @@ mod check_config;
 mod command_line;
 mod docs;
 mod failover_group;
+mod import_cycles;
 mod tidy;

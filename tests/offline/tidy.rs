@@ -12,6 +12,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("src/proto", &["packet", "bfd", "track", "vrrp", "notify", "balancer", "engine", "doctor"]),
 ];
 
+/// A longer file has more than one job. Split its type; do not compress its code.
+const MAX_LINES: usize = 1300;
+
 /// The only files that may contain unsafe code.
 const UNSAFE_FILES: &[&str] = &[
     "src/sys/os.rs",
@@ -79,6 +82,12 @@ fn the_protocol_crate_does_no_io() {
 fn every_file_begins_with_a_head_comment() {
     let bare = sources().into_iter().filter(|source| !source.text.starts_with("//!"));
     assert_none(&bare.map(|source| source.path).collect::<Vec<_>>());
+}
+
+#[test]
+fn no_file_is_too_long() {
+    let too_long = sources().into_iter().filter(|source| source.text.lines().count() > MAX_LINES);
+    assert_none(&too_long.map(|source| source.path).collect::<Vec<_>>());
 }
 
 #[test]
