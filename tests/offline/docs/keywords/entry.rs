@@ -30,7 +30,11 @@ pub(super) struct Entry {
     pub(super) unit: Option<String>,
     /// The allowed values, where they are not a numeric range and the syntax does not list them.
     pub(super) values: Option<String>,
+    /// Always verified. An example with fewer than two arguments is printed only with `show_example`.
     pub(super) example: String,
+    /// Whether to print an example with one argument, because the syntax does not show that argument's format.
+    #[serde(default)]
+    pub(super) show_example: bool,
     /// More statements for the enclosing block, which the example needs. They are not printed.
     #[serde(default)]
     pub(super) context: String,

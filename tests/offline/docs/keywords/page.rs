@@ -6,7 +6,12 @@ use vrrpd::config::{Listed, keywords};
 
 use super::entry::{self, Entry};
 use super::{keepalived, lines, section};
-use crate::docs::markdown::{anchor, fenced, fill, item, wrap};
+use crate::docs::markdown::{anchor, capitalized, fenced, fill, item, wrap};
+
+/// The first paragraph of the section [`section::COMMON`].
+const COMMON_OPENING: &str = "These keywords have the same meaning in every checker that accepts them. \
+    In a `real_server` or `virtual_server` block, `delay_loop`, `connect_timeout`, `delay_before_retry` and \
+    `warmup` set the defaults for that block's checkers.";
 
 /// Returns the text of `docs/reference/keywords.md`.
 pub(crate) fn page() -> String {
@@ -50,7 +55,7 @@ impl Reference {
         }
         let links = self.links_to_other_sections(heading).join(", ");
         if heading == section::COMMON {
-            parts.push("These keywords have the same meaning in every checker that accepts them.".to_owned());
+            parts.push(wrap(COMMON_OPENING));
         } else if heading == section::TOP_LEVEL {
             parts.push(wrap(&format!(
                 "These keywords are written outside any block, as are the blocks {links}."
@@ -109,31 +114,17 @@ impl Reference {
     fn body(&self, entry: &Entry) -> Vec<String> {
         let mut parts = self.syntax(entry);
         parts.push(fill(&entry.meaning));
-        let usage = self.usage(entry);
-        let range = entry.range.as_ref().filter(|[low, high]| !shows_range(usage, low, high));
-        let range = range.map(|[low, high]| format!("{low} to {high}"));
-        let range_and_unit = match (range, &entry.unit) {
-            (Some(range), Some(unit)) => ("Range", Some(format!("{range} {unit}"))),
-            (Some(range), None) => ("Range", Some(range)),
-            (None, unit) => ("Unit", unit.clone()),
-        };
         let example = entry.example.trim();
         let is_inline = !example.contains('\n') && example.len() < 100;
-        let has_inline_example = is_inline && example != entry.name;
-        let facts = [
-            ("Default", entry.default.clone()),
-            range_and_unit,
-            ("Values", entry.values.clone()),
-            ("Example", has_inline_example.then(|| format!("`{example}`"))),
-        ];
-        let mut sentences: Vec<String> = facts
-            .into_iter()
-            .filter_map(|(label, value)| Some(format!("{label}: {}.", value?.trim().trim_end_matches('.'))))
-            .collect();
-        if !is_inline {
-            sentences.push("Example:".to_owned());
+        let mut facts = Vec::from_iter(entry.default.as_deref().map(default));
+        facts.extend(range_or_unit(entry, self.usage(entry)));
+        facts.extend(entry.values.iter().map(|values| format!("Values: {values}.")));
+        if is_inline && has_informative_example(entry) {
+            facts.push(format!("Example: `{example}`."));
         }
-        parts.push(wrap(&sentences.join(" ")));
+        if !facts.is_empty() {
+            parts.push(wrap(&facts.join(" ")));
+        }
         if !is_inline {
             parts.push(fenced(if is_complete(entry) { "conf" } else { "text" }, example));
         }
@@ -151,7 +142,9 @@ impl Reference {
         let key = (entry.blocks[0].as_str(), entry.name.as_str());
         let syntax = format!("{} {}", entry.name, self.usage(entry));
         let mut notes = Vec::new();
-        if !self.keepalived.contains(&key) {
+        // The mark on a block that keepalived lacks covers the keywords in that block.
+        let is_in_keepalived_block = self.keepalived.iter().any(|(block, _)| *block == key.0);
+        if !self.keepalived.contains(&key) && (is_in_keepalived_block || self.opens_section(entry)) {
             notes.push("**vrrpd only**".to_owned());
         }
         if !entry.aliases.is_empty() {
@@ -175,9 +168,35 @@ impl Reference {
     }
 }
 
+/// Returns the sentence that states the default `value`, or that the keyword is required.
+fn default(value: &str) -> String {
+    if value.starts_with("required") {
+        return format!("{}.", capitalized(value));
+    }
+    format!("Default: {value}.")
+}
+
+/// Returns the sentence that states the range or else the unit of `entry`, unless the syntax `usage` shows them.
+fn range_or_unit(entry: &Entry, usage: &str) -> Option<String> {
+    let range = entry.range.as_ref().filter(|[low, high]| !shows_range(usage, low, high));
+    match (range, &entry.unit) {
+        (Some([low, high]), Some(unit)) => Some(format!("Range: {low} to {high} {unit}.")),
+        (Some([low, high]), None) => Some(format!("Range: {low} to {high}.")),
+        (None, Some(unit)) if !usage.contains(&format!("<{unit}>")) => Some(format!("Unit: {unit}.")),
+        (None, _) => None,
+    }
+}
+
+/// Whether the one-line example of `entry` shows more than the syntax does.
+fn has_informative_example(entry: &Entry) -> bool {
+    let arguments = entry.example.split_whitespace().skip_while(|word| *word != entry.name).skip(1);
+    entry.show_example || arguments.count() > 1
+}
+
 /// Whether the syntax `usage` already states the range from `low` to `high`.
 fn shows_range(usage: &str, low: &str, high: &str) -> bool {
-    usage.contains(&format!("<{low}-{high}>")) || usage.contains(&format!("<{low}..{high}>"))
+    let forms = [format!("<{low}-{high}>"), format!("<{low}..{high}>"), format!("{low}|{high}")];
+    forms.iter().any(|form| usage.contains(form))
 }
 
 /// Whether the example of `entry` is a whole configuration that gives the daemon something to run.
