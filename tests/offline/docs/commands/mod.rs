@@ -9,6 +9,19 @@ use crate::docs::markdown::{capitalized, fenced, item, wrap};
 
 const TEMPLATE: &str = include_str!("template.md");
 
+/// The start of each paragraph of the help that another section of the manual covers, and the text that replaces it.
+const REPEATED_PARAGRAPHS: [(&str, &str); 2] = [
+    (
+        "The codes of its findings",
+        "[Examining a host](#examining-a-host) describes the output and the findings.",
+    ),
+    (
+        "With client_probe, ",
+        "With `client_probe`, the command [verifies the move](switchover.md#verifying-a-move-with-a-client-probe), \
+         and exits with status 1 if the new master does not answer.",
+    ),
+];
+
 /// Returns the text of `docs/reference/commands.md`.
 pub(crate) fn page() -> String {
     let mut program = definition(ProgramName::Vrrpd);
@@ -17,7 +30,6 @@ pub(crate) fn page() -> String {
     let selection = list(status.get_arguments().filter(|arg| arg.get_help_heading().is_some()));
     let subcommands: Vec<String> = program.get_subcommands().cloned().map(subcommand).collect();
     TEMPLATE
-        .replace("{{index}}", &index(&program))
         .replace("{{selection}}", &selection)
         .replace("{{subcommands}}", &subcommands.join("\n\n"))
         .replace("{{reload}}", include_str!("reload.md").trim_end())
@@ -25,27 +37,29 @@ pub(crate) fn page() -> String {
         .replace("{{options}}", &options(&program))
 }
 
-fn index(program: &Command) -> String {
-    let rows = program.get_subcommands().map(|command| {
-        let name = command.get_name();
-        format!("\n| [`{name}`](#vrrpd-{name}) | {} |", command.get_about().unwrap())
-    });
-    format!("| Subcommand | Purpose |\n|--|--|{}", rows.collect::<String>())
-}
-
 fn subcommand(mut command: Command) -> String {
     let usage = command.render_usage().to_string();
     let name = command.get_name();
     let mut parts = vec![format!("### vrrpd {name}"), fenced("text", usage.trim_start_matches("Usage: "))];
     let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
-    parts.extend(about.split("\n\n").map(|paragraph| wrap(&sentence(paragraph))));
+    parts.extend(about.split("\n\n").map(paragraph));
     // The options under a heading select the daemon, and are described once for all subcommands.
     let is_own = |arg: &&Arg| arg.get_id() != "help" && arg.get_help_heading().is_none();
     parts.push(list(command.get_arguments().filter(is_own)));
-    let lines: String = examples(name).iter().map(|line| format!("$ {line}\n")).collect();
-    parts.push(fenced("console", &lines));
+    // An example without arguments adds nothing to the usage line.
+    let with_arguments = examples(name).iter().filter(|line| line.split(' ').count() > 2);
+    let lines: String = with_arguments.map(|line| format!("$ {line}\n")).collect();
+    if !lines.is_empty() {
+        parts.push(fenced("console", &lines));
+    }
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
+}
+
+/// Converts a paragraph of a subcommand's help. A paragraph that the manual has elsewhere becomes a link.
+fn paragraph(help: &str) -> String {
+    let repeated = REPEATED_PARAGRAPHS.iter().find(|(start, _)| help.starts_with(start));
+    wrap(&repeated.map_or_else(|| sentence(help), |(_, replacement)| (*replacement).to_owned()))
 }
 
 /// Lists the daemon's options under the headings of `vrrpd --help`. The first heading is the template's.
@@ -70,6 +84,9 @@ fn list<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
 fn argument(arg: &Arg) -> String {
     let short = arg.get_long().and(arg.get_short()).map(|short| format!("-{short}, ")).unwrap_or_default();
     let help = arg.get_help().unwrap().to_string();
+    if help.starts_with("With --check-config:") {
+        return item(&format!("`{short}{arg}`: With `--check-config`: as for [`check`](#vrrpd-check)."));
+    }
     // Most defaults are part of the help text, because they are not values that clap could parse.
     let (mut help, mut default) = match help.split_once(" [default: ") {
         Some((help, default)) => (help.to_owned(), Some(default.trim_end_matches(']').to_owned())),
@@ -102,6 +119,15 @@ fn sentence(help: &str) -> String {
         }
     });
     format!("{}.", words.collect::<Vec<_>>().join(" ").trim_end_matches('.'))
+}
+
+#[test]
+fn the_overview_links_to_every_subcommand() {
+    let mut program = definition(ProgramName::Vrrpd);
+    program.build();
+    for name in program.get_subcommands().map(Command::get_name) {
+        assert!(TEMPLATE.contains(&format!("[`{name}`](#vrrpd-{name})")), "template.md lacks {name}");
+    }
 }
 
 /// The definition of genhash's options is private to the program, so the template describes them.
