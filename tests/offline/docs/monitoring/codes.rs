@@ -5,7 +5,7 @@ use vrrpd_proto::health::Code;
 
 use super::source::{api_codes, codes};
 use super::template::{Template, spell_out};
-use crate::docs::markdown::wrap;
+use crate::docs::markdown::{item, wrap};
 
 /// The lists of the page: the group in the template, and the file, type and method that define the codes.
 const LISTS: [(&str, &str, &str, &str); 6] = [
@@ -21,14 +21,18 @@ pub(crate) fn page() -> String {
     let mut page = Template::new(include_str!("codes.md"));
     for code in Code::ALL {
         page.fill(&format!("problem {code}"), |meaning| {
-            let (title, severity, remedy) = (code.title(), code.severity().as_str(), code.remedy());
-            let text = format!("**{title}** ({severity}). {meaning} {remedy}");
+            let (title, severity) = (code.title(), code.severity().as_str());
+            let text = format!("**{title}** ({severity}). {meaning}");
             format!("### {code}\n\n{}", wrap(&spell_out(&text)))
         });
     }
     for (group, file, owner, method) in LISTS {
         page.list(group, codes(file, owner, method));
     }
-    page.list("finding", api_codes("ReportedFindingKind"));
+    let is_problem = |finding: &String| Code::ALL.iter().any(|code| code.to_string() == *finding);
+    let (problems, others): (Vec<_>, Vec<_>) =
+        api_codes("ReportedFindingKind").into_iter().partition(is_problem);
+    page.fill("findings like problems", |meaning| item(&format!("`{}`: {meaning}", problems.join("`, `"))));
+    page.list("finding", others);
     format!("{}\n{}", page.finish(), include_str!("conflicts.md"))
 }
