@@ -70,8 +70,8 @@ pub enum ControlCommand {
         /// Seconds after which this node may take the VIPs back.
         #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
         lasts: Option<u64>,
-        /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
-        /// `force` overrides it. The command line sets it unless it has `--no-verify`.
+        /// Wait until a client probe gets an answer from the new master. Without an answer, fail and try to undo the
+        /// move. `force` disables this verification. Unlike on the command line, the default is false.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         verify: bool,
     },
@@ -102,12 +102,12 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Enter maintenance even if no other node takes over, or its checks seem to be failing. Leave it without
-        /// checking any node.
+        /// Enter maintenance even if no other node takes over, or if the other node's checks seem to be failing. Leave
+        /// maintenance without checking any node.
         #[serde(default)]
         force: bool,
-        /// Wait until a client probe gets an answer from the new master, and otherwise fail and try to undo the move.
-        /// `force` overrides it. The command line sets it unless it has `--no-verify`.
+        /// Wait until a client probe gets an answer from the new master. Without an answer, fail and try to undo the
+        /// move. `force` disables this verification. Unlike on the command line, the default is false.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         verify: bool,
     },
@@ -264,7 +264,7 @@ pub struct RealServerCommand {
     /// Seconds after which the real server override expires.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_seconds")]
     pub seconds: Option<u32>,
-    /// The operator's reason for the real server override, shown by `vrrpd status` and `vrrpd why`.
+    /// The reason for the override, shown by `vrrpd status` and `vrrpd why`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }

@@ -78,7 +78,7 @@ pub struct Change {
     pub real_server: Option<String>,
     /// The previous state, or `None` for the first recorded state change of an instance.
     pub from: Option<HistoryState>,
-    /// The new state. `up`, `down` and `drained` are those of a real server or quorum.
+    /// The new state. `up`, `down` and `drained` apply to a real server or quorum.
     pub to: HistoryState,
     /// The reason code, such as `silence`.
     pub reason: String,

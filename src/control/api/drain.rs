@@ -15,7 +15,7 @@ pub struct Drain {
     pub role: DrainRole,
     /// When the drain or the forwarding ends at the latest.
     pub until: Timestamp,
-    /// The seconds until then, rounded up.
+    /// The seconds left until the time in `until`, rounded up.
     pub seconds_left: u64,
     /// The connections that a draining node still has. `None` until they have been counted, and on the new master.
     pub connections: Option<u64>,

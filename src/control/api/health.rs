@@ -31,7 +31,7 @@ pub(crate) struct HealthEvent {
 pub struct Problem {
     /// The stable problem code, such as `check_failed`. A newer daemon may add codes.
     pub code: ProblemCode,
-    /// The severity of this problem, which may differ from the usual one of its code.
+    /// The severity of this problem, which may differ from the usual severity of its code.
     pub severity: Severity,
     /// The object that has the problem.
     pub object: Object,

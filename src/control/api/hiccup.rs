@@ -8,13 +8,13 @@ use super::common::{Timestamp, WallClock};
 /// A pause of a master, or a brief failure that has moved the VIPs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Hiccup {
-    /// When it began.
+    /// When the hiccup began.
     pub at: Timestamp,
-    /// How long it lasted.
+    /// How long the hiccup lasted.
     pub seconds: f64,
     /// `pause`, `check`, `link` or `lost_adverts` on the old master, and `silent_master` on the node that took over.
     pub kind: String,
-    /// A sentence that describes it.
+    /// A description of the hiccup, for the operator.
     pub detail: String,
 }
 

@@ -19,7 +19,7 @@ pub struct Monitors {
     pub track_processes: Vec<TrackProcess>,
     /// The BFD sessions.
     pub bfd_sessions: Vec<BfdSession>,
-    /// The client probes. Omitted if there are none.
+    /// The client probes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub client_probes: Vec<ClientProbe>,
 }
@@ -29,11 +29,11 @@ pub struct Monitors {
 pub struct ClientProbe {
     /// The name of the instance.
     pub name: String,
-    /// The state of the probe. It is `paused` on the master, and `pending` until it has a result that counts.
+    /// The state of the probe. The probe is `paused` on the master, and `pending` until it has a conclusive result.
     pub state: ClientProbeState,
     /// When the probe entered its state.
     pub since: Timestamp,
-    /// The last result, or why the probe is paused. It never has the query of a URL.
+    /// The last result, or why the probe is paused. URLs appear without their query.
     pub detail: String,
 }
 
@@ -57,8 +57,8 @@ pub struct Check {
     pub exit_status: Option<i32>,
     /// How the script last ended, such as `exited with status 1`, why a probe failed, or why the check is disabled.
     pub detail: String,
-    /// The standard error of the last run, truncated and with control characters escaped. An unprivileged client
-    /// gets only vrrpd's own reason why the check could not run.
+    /// The standard error of the last run, truncated and with control characters escaped. For an unprivileged client,
+    /// the field is empty unless vrrpd could not run the check.
     pub output: String,
     /// `probes` for trusted clients, where it differs.
     #[serde(skip)]

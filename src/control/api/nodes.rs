@@ -18,16 +18,16 @@ pub struct ClusterStatus {
     pub schema: u8,
     /// The severity of the worst finding.
     pub verdict: Verdict,
-    /// The verdict on the VIPs of each of `instances`.
+    /// One verdict for each virtual router in `instances`.
     #[serde(default)]
     pub vips: Vec<VipStatus>,
     /// The nodes in the order of the `nodes` line.
     pub nodes: Vec<ClusterNode>,
-    /// The virtual routers that any node runs, those of this node first.
+    /// The virtual routers of all nodes, starting with this node's.
     pub instances: Vec<ClusterInstance>,
     /// The findings, most severe first.
     pub findings: Vec<ClusterFinding>,
-    /// The number of findings, and of instances that only other nodes have, that are left out to limit the size of the reply.
+    /// How many findings and instances of other nodes were left out to limit the size of the reply.
     #[serde(default)]
     pub omitted: usize,
 }
@@ -37,7 +37,7 @@ pub struct ClusterStatus {
 pub struct ClusterNode {
     /// The node's `router_id` or host name, or `None` if it has never replied.
     pub name: Option<String>,
-    /// The node's entry in the `nodes` line. It comes from this node's configuration, never from a reply.
+    /// The node's entry in the `nodes` line of the local configuration.
     pub address: SocketAddr,
     /// Whether this is the node that answered the request.
     #[serde(rename = "self")]
@@ -64,8 +64,7 @@ pub struct UnknownNode {
 /// The state of a virtual router on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeInstance {
-    /// The name under which the top-level `instances` lists the virtual router. The node's own configuration may use
-    /// another.
+    /// The name of the virtual router in the top-level `instances`. The node's own configuration may use another name.
     pub name: String,
     /// The VRRP state.
     pub state: InstanceState,

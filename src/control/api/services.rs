@@ -47,8 +47,7 @@ pub struct Service {
     pub name: String,
     /// The state of the service.
     pub state: ReportedServiceState,
-    /// Whether the service has failed and not run since. It remains true while the service is restarted for
-    /// recovery.
+    /// Whether the service has failed and not run since. The value stays true while vrrpd restarts the service.
     pub failed: bool,
     /// Number of failed resource agent calls since the daemon started or since the last
     /// `vrrpd service cleanup`.

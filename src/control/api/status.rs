@@ -37,7 +37,8 @@ pub struct Node {
     pub vips: Vec<VipStatus>,
     /// The verdict and the current problems.
     pub health: Health,
-    /// Why the status of the instances is unavailable. The reply then has only the fields above, except `vips`.
+    /// Why the status of the instances is unavailable. The reply's only other fields are then `schema`, `node`,
+    /// `version` and `health`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,
     /// The result of the last reload, or `None` if there has been none.
@@ -98,7 +99,7 @@ impl Unavailable {
 pub struct Reload {
     /// When the reload ended.
     pub at: Timestamp,
-    /// Whether the new configuration was applied. If not, the previous one is still running.
+    /// Whether the new configuration was applied.
     pub applied: bool,
 }
 
@@ -145,8 +146,8 @@ pub struct Instance {
     /// Set in maintenance: the instance does not become MASTER, even if no other node does.
     #[serde(default)]
     pub maintenance: Option<Box<AdminStatus>>,
-    /// The verification of the last `switchover`, `maintenance` or automatic switchover on this node. Omitted after a
-    /// restart or upgrade, and if there was nothing to verify.
+    /// Whether a client probe has verified the last `switchover`, `maintenance` or automatic switchover on this node.
+    /// Omitted after a restart or upgrade, and if there was nothing to verify.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_move: Option<Arc<LastMove>>,
     /// Conflicts with other hosts, such as split brain.
@@ -155,7 +156,7 @@ pub struct Instance {
     /// The service start or stop that the instance is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<PendingService>>,
-    /// The preempted master that must stop its services before they start here.
+    /// The preempted master that must stop its services before this node starts them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_master: Option<IpAddr>,
     /// The instance's `vrrp_takeover` block, with its services.
@@ -180,12 +181,12 @@ pub struct Instance {
     /// Set while the instance drains or forwards TCP connections (`drain_connections`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<Box<Drain>>,
-    /// Why TCP connections break in the last move of the VIPs, although the instance has `drain_connections`. Set on the
-    /// old master for as long as its drain could have lasted.
+    /// Why the last move of the VIPs broke TCP connections despite `drain_connections`. The old master reports this
+    /// until the drain's time limit has passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_warning: Option<String>,
-    /// The last ten hiccups since the VRRP process started, the oldest first. Only pauses are recorded without
-    /// `drain_connections`.
+    /// The last ten hiccups (brief failures) since the VRRP process started, oldest first. Without `drain_connections`,
+    /// only hiccups of the kind `pause` are recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hiccups: Vec<Hiccup>,
     /// Whether notify scripts of the instance are queued or running.
@@ -304,7 +305,7 @@ pub struct InstanceExplanation {
 pub struct NodeExplanation {
     #[serde(flatten)]
     pub node: Node,
-    /// The latest state changes of all its instances and virtual servers, newest first.
+    /// The latest state changes of all instances and virtual servers, newest first.
     #[serde(default)]
     pub changes: Vec<Change>,
 }

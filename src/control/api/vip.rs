@@ -14,9 +14,10 @@ pub struct VipStatus {
     pub name: String,
     /// Which nodes hold the VIPs, and whether another could take over.
     pub verdict: VipVerdict,
-    /// `critical` if clients are affected now, and `warning` if they may be, or would be by one more failure.
+    /// `critical` if clients are affected now. `warning` if clients may be affected, or if one more failure would
+    /// affect them.
     pub severity: Verdict,
-    /// The name or address of the node that holds the VIPs, if that is known and there is only one.
+    /// The name or address of the node that holds the VIPs, if exactly one such node is known.
     pub holder: Option<String>,
     /// One sentence that names the instance and the nodes.
     pub message: String,
@@ -28,7 +29,7 @@ pub struct VipStatus {
     /// The node whose client probe is the evidence for `verified` or `failed`.
     #[serde(default)]
     pub observer: Option<String>,
-    /// The latest time in which a client probe was failing, once that has ended. Omitted if none is known.
+    /// The most recent outage that a client probe has observed and that has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_outage: Option<Box<EndedOutage>>,
     /// Whether another node reports that the instance is flapping there.
@@ -58,11 +59,11 @@ pub struct EndedOutage {
     pub holder: String,
     /// The node that ran the probe.
     pub observer: String,
-    /// When the first failed run began.
+    /// When the probe's first failed run began.
     pub since: Timestamp,
     /// When a run succeeded again, the master changed, or the probe paused.
     pub until: Timestamp,
-    /// The last failure.
+    /// The probe's last error.
     pub error: String,
 }
 

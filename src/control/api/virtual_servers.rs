@@ -22,8 +22,8 @@ pub struct VirtualServer {
     pub forwarding: String,
     /// Whether enough real servers are up.
     pub quorum: Quorum,
-    /// Health checks are suspended because this node has none of the virtual server's addresses
-    /// (`ha_suspend`).
+    /// Whether `ha_suspend` has suspended the health checks, because this node has none of the virtual server's
+    /// addresses.
     pub suspended: bool,
     /// The server that gets the traffic while there is no quorum.
     pub sorry_server: Option<SorryServer>,
@@ -44,8 +44,8 @@ pub struct Quorum {
     pub weight: u64,
     /// The configured `quorum`: the total weight of real servers that must be up.
     pub needed: u64,
-    /// The configured `hysteresis`. Quorum is lost when the total weight falls this far below the configured
-    /// `quorum`, and regained this far above it.
+    /// The configured `hysteresis`. Quorum is lost below `quorum` minus `hysteresis`, and regained at `quorum` plus
+    /// `hysteresis`.
     pub hysteresis: u64,
 }
 
@@ -102,7 +102,7 @@ pub struct ServerOverride {
     pub reason: Option<String>,
     /// When the override was set.
     pub since: Timestamp,
-    /// When the operator's override of the real server expires; `None` if it has no time limit.
+    /// When the override expires, or `None` if it has no time limit.
     pub until: Option<Timestamp>,
 }
 
@@ -113,7 +113,7 @@ pub struct CheckResult {
     pub check: String,
     /// The address, script or session that is checked.
     pub target: String,
-    /// Whether this health check allows traffic to the real server. It stays true while a failed check has
+    /// Whether this health check allows traffic to the real server. The value stays true while a failed check has
     /// retries left.
     pub up: bool,
     /// Whether the health check has yet to succeed for the first time. Until then its failures are ignored.

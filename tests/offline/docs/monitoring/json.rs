@@ -1,11 +1,13 @@
 //! Generates `docs/reference/json.md` from the routes and serde types of the HTTP API, and `json.md`.
 
+use std::collections::BTreeSet;
+
 use syn::{Fields, Item};
 
 use super::schema::{self, Direction, Schema};
 use super::source;
 use super::template::Template;
-use crate::docs::markdown::{item, wrap};
+use crate::docs::markdown::item;
 
 const TEMPLATE: &str = include_str!("json.md");
 
@@ -39,16 +41,25 @@ fn routes() -> Vec<String> {
     variants.flatten().map(|variant| variant.ident.to_string()).collect()
 }
 
+/// Returns a section for each command. A field that an earlier command has with the same meaning is only named.
 fn commands(schema: &Schema) -> String {
-    let section = |(name, variant): (String, &syn::Variant)| {
+    let mut described = BTreeSet::new();
+    let mut sections = Vec::new();
+    for (name, variant) in schema::variants(&schema.enums["ControlCommand"]) {
         let fields = match &variant.fields {
             Fields::Unnamed(body) => &schema.structs[&schema::split(&body.unnamed[0].ty).0],
             fields => fields,
         };
-        let (meaning, fields) = (schema::summary(&variant.attrs), schema.list(fields, Direction::Request));
-        format!("### POST /v1/{name}\n\n{}\n\n{fields}", wrap(&meaning)).trim_end().to_owned()
-    };
-    schema::variants(&schema.enums["ControlCommand"]).map(section).collect::<Vec<_>>().join("\n\n")
+        let (mut items, repeated): (Vec<_>, Vec<_>) =
+            schema.items(fields, Direction::Request).partition(|text| described.insert(text.clone()));
+        if !repeated.is_empty() {
+            let names: Vec<&str> = repeated.iter().filter_map(|text| text.split('`').nth(1)).collect();
+            items.push(item(&format!("`{}`: As in the earlier commands for instances.", names.join("`, `"))));
+        }
+        let list = if items.is_empty() { "This command has no fields.".to_owned() } else { items.join("\n") };
+        sections.push(format!("### POST /v1/{name}\n\n{list}"));
+    }
+    sections.join("\n\n")
 }
 
 #[test]

@@ -76,7 +76,12 @@ impl Schema {
 
     /// Renders fields as a list.
     pub(super) fn list(&self, fields: &Fields, direction: Direction) -> String {
-        serialized(fields).map(|field| item(&self.field(field, direction))).collect::<Vec<_>>().join("\n")
+        self.items(fields, direction).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Renders each field as a list item.
+    pub(super) fn items(&self, fields: &Fields, direction: Direction) -> impl Iterator<Item = String> {
+        serialized(fields).map(move |field| item(&self.field(field, direction)))
     }
 
     fn field(&self, field: &Field, direction: Direction) -> String {
@@ -173,7 +178,7 @@ pub(super) fn variants(choice: &ItemEnum) -> impl Iterator<Item = (String, &syn:
 }
 
 /// Returns the first paragraph of a doc comment, in JSON's terms. Later paragraphs are for developers.
-pub(super) fn summary(attributes: &[Attribute]) -> String {
+fn summary(attributes: &[Attribute]) -> String {
     let lines: Vec<String> = doc_lines(attributes).take_while(|line| !line.is_empty()).collect();
     spell_out(&lines.join(" ")).replace("`None`", "`null`")
 }
