@@ -51,15 +51,14 @@ pub(crate) fn page() -> String {
     }
     for (key, kind) in own {
         let name = key.split_once(' ').map_or(key.clone(), |(name, labels)| format!("{name}{{{labels}}}"));
-        page.fill(&key, |meaning| item(&format!("`{name}` ({kind}): {meaning}")));
+        let kind = if kind == "gauge" { String::new() } else { format!(" ({kind})") };
+        page.fill(&key, |meaning| item(&format!("`{name}`{kind}: {meaning}")));
     }
-    // Only the counters of gen2brain's exporter have the label `state`.
-    let (gen2brain, mehdy): (Vec<_>, Vec<_>) =
-        exported.iter().partition(|name| recorded[*name].labels.iter().any(|label| label == "state"));
-    for (key, names) in [("mehdy", mehdy), ("gen2brain", gen2brain)] {
-        let entries: Vec<String> = names.iter().map(|name| exporter_entry(name, &recorded[*name])).collect();
-        page.fill(key, |_| entries.join("\n"));
-    }
+    let (counters, gauges): (Vec<_>, Vec<_>) =
+        exported.iter().partition(|name| recorded[*name].kind == "counter");
+    page.fill("counters", |_| exporter_counters(&counters, &recorded));
+    let gauges: Vec<String> = gauges.iter().map(|name| exporter_gauge(name, &recorded[*name])).collect();
+    page.fill("gauges", |_| gauges.join("\n"));
     page.finish()
 }
 
@@ -85,9 +84,31 @@ fn label_names(literals: &[Literal]) -> BTreeSet<String> {
     labels.map(|one| one.text.clone()).filter(|label| label != "le").collect()
 }
 
-fn exporter_entry(name: &str, Recorded { kind, help, labels }: &Recorded) -> String {
+/// Returns a table in which the two exporters' names for the same counter share a row.
+fn exporter_counters(names: &[&String], recorded: &BTreeMap<String, Recorded>) -> String {
+    let mut rows = BTreeMap::<&str, [String; 2]>::new();
+    for name in names {
+        let Recorded { help, labels, .. } = &recorded[*name];
+        let column = match labels.join(",").as_str() {
+            "iname,intf,vrid" => 0,
+            "name,intf,vrid,state" => 1,
+            other => panic!("the template does not describe the labels {other} of {name}"),
+        };
+        let cell = &mut rows.entry(help).or_default()[column];
+        assert!(cell.is_empty(), "{name} has the same help text as {cell}");
+        *cell = format!("`{name}`");
+    }
+
+    let mut table = "| mehdy | gen2brain | Meaning |\n|--|--|--|".to_owned();
+    for (help, [mehdy, gen2brain]) in rows {
+        table += &format!("\n| {mehdy} | {gen2brain} | {} |", spell_out(help.trim_end_matches('.')));
+    }
+    table
+}
+
+fn exporter_gauge(name: &str, Recorded { help, labels, .. }: &Recorded) -> String {
     let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
-    item(&format!("`{name}{labels}` ({kind}): {}", spell_out(help)))
+    item(&format!("`{name}{labels}`: {}", spell_out(help)))
 }
 
 fn recorded() -> BTreeMap<String, Recorded> {
