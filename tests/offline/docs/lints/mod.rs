@@ -6,15 +6,24 @@ use crate::docs::markdown::capitalized;
 
 /// Returns the text of `docs/reference/lints.md`.
 pub(crate) fn page() -> String {
-    include_str!("template.md").replace("{{lints}}", &section(ALL)).replace("{{problems}}", &section(READING))
+    let (outages, others): (Vec<_>, Vec<_>) = ALL.iter().partition(|lint| failover::contains(lint.code));
+    let failing_problems: Vec<String> = READING
+        .iter()
+        .filter(|problem| failover::contains(problem.code))
+        .map(|problem| format!("`{}`", problem.code))
+        .collect();
+    include_str!("template.md")
+        .replace("{{outages}}", &table(outages))
+        .replace("{{others}}", &table(others))
+        .replace("{{problems}}", &table(READING))
+        .replace("{{failing problems}}", &failing_problems.join(" and "))
 }
 
 /// Returns a table of the codes and their summaries.
-fn section(lints: &[Lint]) -> String {
-    let mut table = "| Code | Meaning | `--deny failover` |\n|--|--|--|".to_owned();
+fn table<'a>(lints: impl IntoIterator<Item = &'a Lint>) -> String {
+    let mut table = "| Code | Meaning |\n|--|--|".to_owned();
     for Lint { code, title, .. } in lints {
-        let mark = if failover::contains(code) { " Fails" } else { "" };
-        table += &format!("\n| `{code}` | {} |{mark} |", capitalized(title));
+        table += &format!("\n| `{code}` | {} |", capitalized(title));
     }
     table
 }
