@@ -71,7 +71,7 @@ impl<'a> Crate<'a> {
     /// Follows re-exports, so that `super::Name` counts as an import of the sibling that defines `Name`.
     fn resolve(&self, path: &[String]) -> ItemPath {
         let is_module = |length: &usize| self.references.contains_key(&path[..*length]);
-        let item_end = (1..=path.len()).find(|length| !is_module(length)).unwrap_or(path.len());
+        let Some(item_end) = (1..=path.len()).find(|length| !is_module(length)) else { return path.to_vec() };
         match self.aliases.get(&path[..item_end]) {
             Some(target) if !target.starts_with(&path[..item_end]) => self.resolve(target),
             _ => path.to_vec(),
@@ -168,14 +168,14 @@ fn read_module(root: &str, module: &[String]) -> String {
 
 #[test]
 fn no_modules_import_each_other() {
+    let mut cyclic = Vec::new();
     for root in CRATES {
         let read = |module: &[String]| read_module(root, module);
         let parsed = Crate::parse(&read);
         assert!(!parsed.imported_siblings().is_empty(), "no imports were found in {root}");
-
-        let cyclic = parsed.cyclic_imports();
-        assert!(cyclic.is_empty(), "these imports in {root} form cycles:\n{}", cyclic.join("\n"));
+        cyclic.extend(parsed.cyclic_imports().into_iter().map(|import| format!("{root}: {import}")));
     }
+    assert!(cyclic.is_empty(), "these imports form cycles:\n{}", cyclic.join("\n"));
 }
 
 #[test]

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::model::Model;
-use super::probe::{Probe, ProbeEndpoint};
-use super::virtual_server::{BalancedTraffic, Protocol};
+use super::probe::Probe;
 
 /// The `client_probe` lines of one instance, which must all succeed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,25 +80,5 @@ impl ClientProbeTiming {
 impl Default for ClientProbeTiming {
     fn default() -> Self {
         Self::new(None, None, None)
-    }
-}
-
-impl ClientProbe {
-    /// Returns a destination that a virtual server of this host has. The IPVS table also takes the connections that
-    /// this host opens, so such a probe would never reach the master. Firewall marks are set on arriving packets only.
-    pub fn balanced_destination(&self, model: &Model, traffic: &BalancedTraffic) -> Option<&ProbeEndpoint> {
-        if model.global.place.net_namespace_ipvs.is_some() {
-            return None;
-        }
-        for probe in &self.probes {
-            let Some(endpoint) = probe.endpoint() else { continue };
-            let protocol = if matches!(probe, Probe::Dns(_)) { Protocol::Udp } else { Protocol::Tcp };
-            for &address in endpoint.host.addresses() {
-                if traffic.ports(address, protocol).any(|port| port == 0 || port == endpoint.port) {
-                    return Some(endpoint);
-                }
-            }
-        }
-        None
     }
 }

@@ -6,6 +6,7 @@
 mod address;
 mod announce_limits;
 mod authentication;
+mod balanced_probe;
 mod balancing;
 mod bfd;
 mod client_probe;
@@ -20,6 +21,7 @@ mod notify;
 mod own_interface;
 mod probe;
 mod process;
+mod role_checks;
 mod route;
 mod rule;
 mod script;
@@ -53,6 +55,7 @@ pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
 pub use probe::{DnsProbe, HttpProbe, PingProbe, Probe, ProbeEndpoint, ProbeHost};
 pub use process::{Place, ProcessOptions, Scheduling, TimedCommand};
+pub use role_checks::RoleChecks;
 pub use route::{
     CongestionControl, Encap, MetricValue, NextHop, Placing, Realms, Route, RouteKind, RouteMetric,
     RouteTable, Tunnel,
@@ -65,9 +68,7 @@ pub use takeover::{
     Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, UnmonitoredUnit, VrrpService,
     VrrpTakeover,
 };
-pub use track::{
-    InitialContent, Linkbeat, ParameterMatch, RoleChecks, TrackFile, TrackProcess, Tracked, UpDownDelay,
-};
+pub use track::{InitialContent, Linkbeat, ParameterMatch, TrackFile, TrackProcess, Tracked, UpDownDelay};
 pub use vip_index::{InstanceVip, VipIndex};
 pub use virtual_server::{VirtualServer, VirtualServerGroup};
 pub use vrrp_instance::{

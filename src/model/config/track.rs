@@ -1,11 +1,9 @@
 //! Tracked files, processes and BFD sessions, and the settings for tracking link state.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::VrrpInstance;
 use crate::units::{IfName, Weight};
 
 /// An entry of `track_file`, `track_process` or `track_bfd`, with defaults taken from the block that it
@@ -34,28 +32,6 @@ pub struct TrackFile {
     pub path: String,
     /// `init_file`: the value to write to the tracked file at startup.
     pub initial: Option<InitialContent>,
-}
-
-/// The blocks with `selects_role`, whose failure is normal on a node that has another role.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoleChecks {
-    /// Names of `vrrp_script` blocks.
-    pub scripts: BTreeSet<String>,
-    /// Names of `track_file` blocks.
-    pub files: BTreeSet<String>,
-}
-
-impl RoleChecks {
-    /// Returns the name of one of these blocks that `instance` tracks, itself or through its sync group.
-    pub fn tracked_by<'i>(&self, instance: &'i VrrpInstance) -> Option<&'i str> {
-        let script = instance
-            .track_scripts
-            .iter()
-            .map(|script| &script.name)
-            .find(|name| self.scripts.contains(*name));
-        let file = instance.track_files.iter().map(|file| &file.name).find(|name| self.files.contains(*name));
-        script.or(file).map(String::as_str)
-    }
 }
 
 /// `init_file`: the initial content of a tracked file.
