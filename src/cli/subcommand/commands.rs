@@ -13,16 +13,16 @@ use crate::cli::{Outcome, duration};
 pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
-    /// If the instance uses preemption or fast_handover, the other node takes over before this node releases the VIPs. That
-    /// does not apply to an instance with services. Established TCP connections to this node break and may hang, unless the
+    /// If the instance uses preemption or fast_handover, the other node takes over before this node releases the VIPs. An
+    /// instance with services releases its VIPs first. Established TCP connections to this node break and may hang, unless the
     /// instance has drain_connections.
     ///
     /// This node then does not preempt the new master. That hold ends when the new master stops advertising, resigns or
-    /// lowers its priority. You can end it with --back or `maintenance off`. It also ends when the time given with --for has
-    /// passed, and when this host reboots.
+    /// lowers its priority. --back and `maintenance off` end the hold. The hold also ends when the time given with --for
+    /// has passed, and when this host reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
-    /// health checks, or if a service fails to stop here or to start there.
+    /// health checks, or if a service fails to stop on this node or to start on the new master.
     ///
     /// With client_probe, the command then waits until the probe gets an answer from the new master. If the probe gets no
     /// answer, the exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is
@@ -37,7 +37,7 @@ pub(in crate::cli) enum CommandArgs {
         #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
         back: bool,
         /// Release the VIPs immediately, which is faster but leaves a gap. An instance with nopreempt or priority 255
-        /// always does so, unless it has fast_handover
+        /// always releases immediately, unless it has fast_handover
         #[arg(long)]
         release: bool,
         /// Continue even if the other node's health checks seem to be failing, or a service fails to stop
@@ -57,7 +57,7 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// `on` hands the VIPs to another node and keeps them off this one, even if all other nodes fail. Maintenance survives
     /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
-    /// priority indicates failing health checks, or if a service fails to stop here or to start there.
+    /// priority indicates failing health checks, or if a service fails to stop on this node or to start on the new master.
     ///
     /// With client_probe, `on` then waits until the probe gets an answer from the new master. If the probe gets no answer, the
     /// exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is healthy. With
@@ -66,7 +66,7 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// `off` lets the instances take part in elections again. It waits up to 30 s for this node's health checks, and is refused
     /// if they still fail. If the configuration has a `nodes` line, `off` is also refused when it would cause a split brain or
-    /// drop a VIP. --force overrides both. With `nodes` and client_probe, `off` also waits if this node is about to preempt, and
+    /// drop a VIP. --force skips both checks. With `nodes` and client_probe, `off` also waits if this node is about to preempt, and
     /// verifies that move in the same way.
     Maintenance {
         /// Whether to enter or leave maintenance
@@ -87,7 +87,7 @@ pub(in crate::cli) enum CommandArgs {
         #[arg(long)]
         release: bool,
         /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a service fails.
-        /// Leave it without checking any node
+        /// With `off`: skip the checks of all nodes
         #[arg(long)]
         force: bool,
         /// Do not wait for a client probe to verify the move. Implied by --force
@@ -99,8 +99,8 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Reload the configuration and report the result
     ///
-    /// Prints the problems in the configuration and a summary of the changes, and waits until it has been applied (exit
-    /// status 0) or rejected (1). A rejected reload changes nothing.
+    /// Prints the problems in the configuration and a summary of the changes, and waits until the configuration has been
+    /// applied (exit status 0) or rejected (1). A rejected reload changes nothing.
     Reload {
         /// Change nothing, and list what the reload would change, interrupt or reject
         #[arg(long, conflicts_with = "main_pid")]
@@ -123,7 +123,7 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script, but pending edits take effect
     /// as in a reload and can move a VIP. The exit status is 0 if the new binary is running, and 1 if the old one
-    /// continues. Only root and the daemon's user may run this.
+    /// continues. Only root and the daemon's user may run this command.
     Upgrade {
         /// Print JSON
         #[arg(long)]
@@ -155,15 +155,15 @@ pub(in crate::cli) enum CommandArgs {
     /// Clean up, restart, unmanage or manage a service
     ///
     /// `cleanup` clears the failure count and backoff, restores the priority that the failures lowered, and probes the service
-    /// again. It exits with status 1 if the probe, or a stop that had failed, fails again. For a service that a reload has
+    /// again. The exit status is 1 if the probe, or a stop that had failed, fails again. For a service that a reload has
     /// removed, give the name of its `vrrp_takeover`.
     ///
     /// `restart` stops and starts the service and those listed after it, without counting a failure. The VIP is down meanwhile if
-    /// the service is listed before `address`. It exits with status 1 if an agent fails or the service is not active on this
+    /// the service is listed before `address`. The exit status is 1 if an agent fails or the service is not active on this
     /// node.
     ///
-    /// `unmanage` suspends the monitoring, starting and recovery of the service on this node, for manual work. This survives
-    /// reloads, crashes, upgrades and reboots, and is a WARNING in `status --check`. The service is still stopped when the VIP
+    /// `unmanage` suspends the monitoring, starting and recovery of the service on this node, for manual work. The unmanaged
+    /// state survives reloads, crashes, upgrades and reboots, and is a WARNING in `status --check`. The service is still stopped when the VIP
     /// leaves the node, and a backup with an unmanaged service does not take over.
     ///
     /// `manage` probes an unmanaged service and resumes its monitoring.
@@ -182,8 +182,8 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Drain a real server or override its weight
     ///
-    /// `drain` sends the real server no new connections, while existing ones continue. With `persistence_timeout`, its known
-    /// clients keep connecting to it unless the sysctl `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides its
+    /// `drain` sends the real server no new connections, while existing ones continue. With `persistence_timeout`, known
+    /// clients keep connecting to the drained server unless the sysctl `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides its
     /// configured weight. `ready` removes the override, so that the configuration and the health checks apply again. An override
     /// survives a reload and a restart of the daemon, but not a reboot.
     Server {

@@ -61,7 +61,7 @@ pub(super) enum Subcommand {
     Doctor(DoctorArgs),
     /// Check configuration files for errors and failover risks
     ///
-    /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. A warning
+    /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks the host's interfaces, users and scripts. A warning
     /// changes the exit status only with --deny. `vrrpd explain CODE` describes a reported code.
     ///
     /// The exit status is 0 if the files are valid, 2 for a usage error or a keyword without its argument, 4 if a file cannot be
@@ -72,7 +72,7 @@ pub(super) enum Subcommand {
     /// Indents each line by its block depth and prints the result. Keywords, values and comments stay on their lines.
     ///
     /// The exit status is 1 if --check finds an unformatted file, 4 if a file cannot be read or written, and 5 if its braces are
-    /// unbalanced or if --write or --check is given a file that is not a configuration. Such a file is left unchanged.
+    /// unbalanced or if --write or --check is given a file that is not a configuration. A file that causes status 5 is left unchanged.
     Fmt(FormatFlags),
     /// Simulate failures of a cluster offline
     ///

@@ -93,7 +93,7 @@ fn is_too_early(
 /// Returns what to check if the client probe of the node `observer` fails against the node `holder`.
 pub(crate) fn probe_remedy(kind: FailureKind, holder: &str, observer: &str) -> String {
     let own_fault =
-        format!("If clients are served, check the firewall and the routes of {observer} instead.");
+        format!("If real clients get answers, check the firewall and the routes of {observer} instead.");
     match kind {
         FailureKind::Refused => format!(
             "On {holder}, check that the service runs and listens on the VIP (`ss -lntu`), and that no firewall rule \

@@ -1,5 +1,5 @@
-//! The one rule for whether a node can take over. `docs/reference/switchover.md` lists what it covers; a case that is
-//! not in that table gets no heuristic.
+//! The one rule for whether a node can take over. `docs/dev/handover-internals.md` has a table of what it covers; a
+//! case that is not in that table gets no heuristic.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -141,7 +141,7 @@ impl Code {
                 "The next step depends on the probe's error. If the connection is refused or times out, check on the MASTER that the \
                  service listens on the VIP and that the firewall accepts its port. If the response is wrong or late, \
                  check the service's backends. If a DNS reply has the wrong source address, bind the server to the VIP. \
-                 If clients are served, check the firewall and the routes of the node that probes.",
+                 If real clients get answers, check the backup's firewall and routes.",
             ),
             Self::AdvertsMissing => (
                 "adverts_missing",
