@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use strum::IntoStaticStr;
+use strum::{IntoStaticStr, VariantArray};
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
@@ -16,7 +16,9 @@ use super::{Code, Severity};
 const MAX_CAUSE_LEN: usize = 1024;
 
 /// The type of object that a health problem concerns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr, VariantArray,
+)]
 #[strum(serialize_all = "snake_case")]
 pub enum ObjectKind {
     Instance,
@@ -41,6 +43,8 @@ pub enum ObjectKind {
 }
 
 impl ObjectKind {
+    pub const ALL: &[Self] = Self::VARIANTS;
+
     /// Returns the name used in JSON and in metric labels.
     pub fn as_str(self) -> &'static str {
         self.into()

@@ -1,15 +1,14 @@
 //! Generates `docs/reference/codes.md` from the problem and reason codes in the source, `codes.md` and
 //! `conflicts.md`.
 
-use vrrpd_proto::health::Code;
+use vrrpd_proto::health::{Code, ObjectKind};
 
 use super::source::{api_codes, codes};
 use super::template::{Template, spell_out};
 use crate::docs::markdown::{item, wrap};
 
 /// The lists of the page: the group in the template, and the file, type and method that define the codes.
-const LISTS: [(&str, &str, &str, &str); 6] = [
-    ("object", "src/proto/health/problem.rs", "ObjectKind", "as_str"),
+const LISTS: [(&str, &str, &str, &str); 5] = [
     ("instance", "src/proto/vrrp/reason.rs", "Reason", "code"),
     ("server", "src/proto/balancer/history.rs", "Cause", "as_str"),
     ("bfd", "src/proto/bfd/drops.rs", "DropReason", "code"),
@@ -21,11 +20,12 @@ pub(crate) fn page() -> String {
     let mut page = Template::new(include_str!("codes.md"));
     for code in Code::ALL {
         page.fill(&format!("problem {code}"), |meaning| {
-            let (title, severity) = (code.title(), code.severity().as_str());
-            let text = format!("**{title}** ({severity}). {meaning}");
+            let (title, severity, remedy) = (code.title(), code.severity().as_str(), code.remedy());
+            let text = format!("**{title}** ({severity}). {meaning} {remedy}");
             format!("### {code}\n\n{}", wrap(&spell_out(&text)))
         });
     }
+    page.list("object", ObjectKind::ALL.iter().map(|kind| kind.as_str().to_owned()));
     for (group, file, owner, method) in LISTS {
         page.list(group, codes(file, owner, method));
     }
