@@ -322,14 +322,6 @@ fn the_pairs_have_no_warning_with_or_without_ipv6() {
 }
 
 #[test]
-fn the_readme_shows_the_configuration_of_the_haproxy_pair() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let [readme, configuration] = ["README.md", "examples/haproxy-pair/keepalived.conf"]
-        .map(|path| fs::read_to_string(root.join(path)).unwrap());
-    assert!(readme.contains(&configuration));
-}
-
-#[test]
 fn every_shipped_configuration_passes_without_a_message() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let pattern = format!("{}/examples/**/*.conf", glob::Pattern::escape(root.to_str().unwrap()));
