@@ -5,9 +5,22 @@ use vrrpd_manual::plain_text;
 
 use super::assert_each_page;
 use crate::docs::markdown::WIDTH;
+use crate::docs::repository::{find, read};
 
 /// A longer table cell is a paragraph, and belongs in a list or under a heading.
 const MAX_CELL_WORDS: usize = 20;
+/// Limit on the README and the pages outside `docs/dev/` together, as `wc -w` counts them.
+const MAX_MANUAL_WORDS: usize = 110_000;
+
+#[test]
+fn the_manual_is_short() {
+    let mut pages = find("docs/**/*.md");
+    pages.retain(|page| !page.parent().unwrap().ends_with("docs/dev"));
+    pages.push("README.md".into());
+
+    let words: usize = pages.iter().map(|page| read(page).split_whitespace().count()).sum();
+    assert!(pages.len() > 20 && words <= MAX_MANUAL_WORDS, "{} pages have {words} words", pages.len());
+}
 
 #[test]
 fn prose_is_wrapped() {

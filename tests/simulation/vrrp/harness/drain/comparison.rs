@@ -16,7 +16,8 @@ use super::session::{Accepted, Fate, Session};
 /// How much longer the segments of a connection may go unanswered, and how long rules may outlast the last drain.
 const TOLERANCE: Duration = secs(3);
 
-/// What the keyword has changed for one connection. `docs/reference/switchover.md` lists the costs.
+/// What the keyword has changed for one connection. `docs/reference/switchover.md` and
+/// `docs/dev/handover-internals.md` list the costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     None,
