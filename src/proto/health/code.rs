@@ -345,8 +345,9 @@ impl Code {
                 Warning,
                 "Lease missing",
                 "Check that the lease holder's adverts reach this node, and that all nodes have the same \
-                 `lease` block. If the holder belongs to another cluster, the two share one etcd key: in one cluster, \
-                 rename the `vrrp_takeover` block and its instance or sync group, in maintenance mode. If etcd was rebuilt, reload the master.",
+                 `lease` block. If the holder belongs to another cluster, both clusters use the same etcd key. Put one \
+                 cluster into maintenance, and rename its `vrrp_takeover` block and its instance or sync group. If etcd \
+                 was rebuilt, reload the master.",
             ),
             Self::FencingPending => (
                 "fencing_pending",
@@ -477,7 +478,7 @@ impl Code {
                 Warning,
                 "System call blocked",
                 "The usual cause is a system library or NSS module that is newer than vrrpd, so report the call number as \
-                 a bug. If something fails, set `seccomp off` in `global_defs` and run `vrrpd reload`. Do not disable the \
+                 a bug. If the blocked call breaks a feature, set `seccomp off` in `global_defs` and run `vrrpd reload`. Do not disable the \
                  filter if the blocked call is `execve` or `ptrace`, because no library needs those calls.",
             ),
         };
