@@ -48,7 +48,7 @@ pub(super) struct Flags {
     /// Do not run BFD
     #[arg(help_heading = DAEMON, short = 'B', long = "no_bfd", overrides_with = "all")]
     pub(super) no_bfd: bool,
-    /// Run all processes, even without configuration for them; cancels an earlier -P, -C or -B
+    /// Start all child processes, even those that the configuration does not need; cancels an earlier -P, -C or -B
     #[arg(help_heading = DAEMON, long)]
     pub(super) all: bool,
     /// At shutdown, keep VIPs, routes and rules even if a backup takes over, and send no priority 0 advert
@@ -108,11 +108,12 @@ pub(super) struct Flags {
     /// With --check-config: also check the files against each other
     #[arg(help_heading = MODES, long)]
     pub(super) cluster: bool,
-    /// With --check-config: exit with status 5 if a problem with this code is found; `failover` matches the warnings
-    /// that predict an outage, and `warnings` every warning except include-without-match
+    /// With --check-config: exit with status 5 if a problem with this code is found. The value `failover` matches the
+    /// warnings that predict an outage. The value `warnings` matches every warning except `include-without-match`
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) deny: Vec<OsString>,
-    /// With --check-config: suppress the warnings and errors with this code, unless they prevent the start
+    /// With --check-config: suppress the warnings and errors with this code, unless they prevent the daemon from
+    /// starting
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) allow: Vec<OsString>,
     /// With --check-config: resolve absolute includes and the default file below DIR
@@ -137,7 +138,7 @@ pub(super) struct Flags {
     /// Exit with status 0 if the daemon selected by -s, -p and -r is running, else with 1; for liveness probes
     #[arg(help_heading = MODES, long)]
     pub(super) alive: bool,
-    /// Complete the shutdown of a killed daemon that had the same options: stop its services and remove its VIPs
+    /// Stop the services and remove the VIPs that a killed daemon left behind. Pass that daemon's options too
     #[arg(help_heading = MODES, long)]
     pub(super) clean_up: bool,
     /// Print the MD5 digest of a web page; `vrrpd -T -h` lists its options

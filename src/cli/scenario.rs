@@ -30,7 +30,7 @@ pub(super) struct ScenarioFlags {
     /// NAME=FILE
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<OsString>,
-    /// Resolve absolute includes below DIR
+    /// Look for absolute `include` paths below DIR
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     root: Option<OsString>,
     /// Length of the simulation [default: until one minute after the last event]
@@ -54,8 +54,8 @@ pub(super) struct ScenarioFlags {
     /// Set the result of a vrrp_script: NAME=fail|ok@NODE@TIME[+DURATION]. By default all scripts succeed
     #[arg(long, value_name = "EVENT")]
     script: Vec<OsString>,
-    /// Cut or restore the path of a bfd_instance: NAME=down|up@NODE@TIME[+DURATION]. By default all paths are up, and sessions
-    /// between simulated nodes use the simulated network
+    /// Cut or restore the path of a bfd_instance: NAME=down|up@NODE@TIME[+DURATION]. By default all paths are up. BFD
+    /// sessions between simulated nodes also depend on the simulated network
     #[arg(long, value_name = "EVENT")]
     bfd: Vec<OsString>,
     /// Fail or restore a real server, for one node or for all: IP:PORT=fail|ok[@NODE]@TIME[+DURATION]

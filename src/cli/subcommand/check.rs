@@ -13,18 +13,18 @@ pub(in crate::cli) struct CheckArgs {
     /// Configuration files, or - for standard input [default: /etc/keepalived/keepalived.conf]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<OsString>,
-    /// Also check the files against each other, as the nodes of one cluster. NAME=FILE names a node and selects its @NAME
-    /// lines. With a single FILE, compare the nodes that its @NAME lines name
+    /// Also check the files against each other, as the nodes of one cluster. An argument NAME=FILE reads FILE as the
+    /// node NAME. With a single FILE, compare the nodes that occur in its @NAME lines
     #[arg(long, requires = "files")]
     cluster: bool,
-    /// Exit with status 5 if a problem with this code is found; `failover` matches the warnings that predict an
-    /// outage, and `warnings` every warning except include-without-match
+    /// Exit with status 5 if a problem with this code is found. The value `failover` matches the warnings that predict
+    /// an outage. The value `warnings` matches every warning except `include-without-match`
     #[arg(long, value_name = "CODE")]
     deny: Vec<OsString>,
-    /// Suppress the warnings and errors with this code, unless they prevent the start
+    /// Suppress the warnings and errors with this code, unless they prevent the daemon from starting
     #[arg(long, value_name = "CODE")]
     allow: Vec<OsString>,
-    /// Resolve absolute includes and the default file below DIR
+    /// Look for absolute `include` paths and the default configuration file below DIR
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     root: Option<OsString>,
     /// Output format: human, short, json, log, sarif, github or gitlab [default: human on a terminal, else short]

@@ -13,13 +13,13 @@ use crate::cli::{Outcome, duration};
 pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
-    /// If the instance uses preemption or fast_handover, the other node takes over before this node releases the VIPs. An
-    /// instance with services releases its VIPs first. Established TCP connections to this node break and may hang, unless the
-    /// instance has drain_connections.
+    /// If the instance uses preemption or fast_handover, the other node takes over before this node releases the VIPs.
+    /// An instance with a vrrp_service releases its VIPs before the other node takes over. Established TCP connections
+    /// to this node break and may hang, unless the instance has drain_connections.
     ///
-    /// This node then does not preempt the new master. That hold ends when the new master stops advertising, resigns or
-    /// lowers its priority. --back and `maintenance off` end the hold. The hold also ends when the time given with --for
-    /// has passed, and when this host reboots.
+    /// After the switchover, this node does not preempt the new master. This restriction, called the hold, ends when
+    /// the new master stops advertising, resigns or lowers its priority. The hold also ends with --back or
+    /// `maintenance off`, after the time given with --for, or at a reboot.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
     /// health checks, or if a service fails to stop on this node or to start on the new master.
@@ -33,11 +33,12 @@ pub(in crate::cli) enum CommandArgs {
         /// Proceed only if NODE is healthy and would win the election. Takes a name or address from `vrrpd nodes`
         #[arg(long, value_name = "NODE", conflicts_with_all = ["back", "force"])]
         to: Option<String>,
-        /// Undo a switchover that was made on this node. With nopreempt, run switchover on the other node instead
+        /// Undo a switchover that was made on this node. With nopreempt, run `vrrpd switchover` on the other node
+        /// instead
         #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
         back: bool,
-        /// Release the VIPs immediately, which is faster but leaves a gap. An instance with nopreempt or priority 255
-        /// always releases immediately, unless it has fast_handover
+        /// Release the VIPs before another node takes over, which is faster but briefly leaves them on no node. An
+        /// instance with nopreempt or priority 255 always releases first, unless it has fast_handover
         #[arg(long)]
         release: bool,
         /// Continue even if the other node's health checks seem to be failing, or a service fails to stop
@@ -55,19 +56,20 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Take instances out of service, or put them back
     ///
-    /// `on` hands the VIPs to another node and keeps them off this one, even if all other nodes fail. Maintenance survives
-    /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
-    /// priority indicates failing health checks, or if a service fails to stop on this node or to start on the new master.
+    /// `maintenance on` moves the VIPs to another node. This node then does not take over, even if all other nodes
+    /// fail. Maintenance survives reloads, restarts and reboots. The command is undone and the exit status is 1 if no
+    /// node takes over, if the new master's priority indicates failing health checks, or if a service fails to stop on
+    /// this node or to start on the new master.
     ///
     /// With client_probe, `on` then waits until the probe gets an answer from the new master. If the probe gets no answer, the
     /// exit status is 1. The move may then be undone, if the probe succeeded before the command and this node is healthy. With
     /// drain_connections, the command finally waits until this node's TCP connections have ended, and fails if the probe gets
     /// no answer by then. The daemon completes the command even if you interrupt it.
     ///
-    /// `off` lets the instances take part in elections again. It waits up to 30 s for this node's health checks, and is refused
-    /// if they still fail. If the configuration has a `nodes` line, `off` is also refused when it would cause a split brain or
-    /// drop a VIP. --force skips both checks. With `nodes` and client_probe, `off` also waits if this node is about to preempt, and
-    /// verifies that move in the same way.
+    /// `maintenance off` lets the instances take part in elections again. The command waits up to 30 s for this node's
+    /// health checks to pass, and is refused if they still fail. With a `nodes` line, the command is also refused if it
+    /// would cause a split brain or drop a VIP. --force overrides both refusals. If this node is about to preempt, and
+    /// `nodes` and client_probe are set, the command waits until the probe gets an answer from this node.
     Maintenance {
         /// Whether to enter or leave maintenance
         #[arg(value_name = "MODE")]
@@ -83,11 +85,11 @@ pub(in crate::cli) enum CommandArgs {
         /// Leave maintenance at the next reboot
         #[arg(long, conflicts_with = "lasts")]
         until_boot: bool,
-        /// Release the VIPs immediately, which is faster but leaves a gap and drains no connection
+        /// Release the VIPs at once, without draining connections. The VIPs are briefly on no node
         #[arg(long)]
         release: bool,
-        /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a service fails.
-        /// With `off`: skip the checks of all nodes
+        /// Enter maintenance even if no node takes over, the other node's health checks seem to be failing, or a
+        /// service fails. With `off`: leave maintenance even if a health check fails or a split brain would result
         #[arg(long)]
         force: bool,
         /// Do not wait for a client probe to verify the move. Implied by --force
@@ -105,11 +107,12 @@ pub(in crate::cli) enum CommandArgs {
         /// Change nothing, and list what the reload would change, interrupt or reject
         #[arg(long, conflicts_with = "main_pid")]
         dry_run: bool,
-        /// Reject the reload if its plan has warnings, such as a split brain, an interruption or a VIP that may move
+        /// Reject the reload if --dry-run would warn, for example of a split brain, an interruption or a VIP move. What
+        /// to reject
         #[arg(long, value_name = "WHAT", value_parser = ["warnings"], conflicts_with_all = ["force", "main_pid"])]
         deny: Option<String>,
-        /// Apply the configuration despite new errors, failing probes or risky edits, ignoring invalid lines
-        /// as SIGHUP does
+        /// Apply the configuration despite new errors, failing probes or risky edits. Invalid lines are ignored, as
+        /// with SIGHUP
         #[arg(long)]
         force: bool,
         /// For service managers: reload the daemon that has this PID. If its control socket is disabled, send SIGHUP instead
@@ -121,9 +124,9 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Switch to the installed binary without a failover
     ///
-    /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script, but pending edits take effect
-    /// as in a reload and can move a VIP. The exit status is 0 if the new binary is running, and 1 if the old one
-    /// continues. Only root and the daemon's user may run this command.
+    /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script. An upgrade also reloads the
+    /// configuration, so pending edits take effect and can move a VIP. The exit status is 0 if the new binary is
+    /// running, and 1 if the old one continues. Only root and the daemon's user may run this command.
     Upgrade {
         /// Print JSON
         #[arg(long)]
@@ -142,8 +145,8 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Confirm manually that nodes have been fenced
     ///
-    /// If a fence agent fails, run this command on any other node. The services start elsewhere immediately, so make sure that
-    /// the machines really are powered off.
+    /// If a fence agent fails to power off a node, run this command on any surviving node. The fenced node's services
+    /// then start elsewhere immediately, so make sure that it really is powered off.
     Fenced {
         /// Node names, as in the `fence` blocks
         #[arg(value_name = "NODE", required = true)]
@@ -154,19 +157,20 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Clean up, restart, unmanage or manage a service
     ///
-    /// `cleanup` clears the failure count and backoff, restores the priority that the failures lowered, and probes the service
-    /// again. The exit status is 1 if the probe, or a stop that had failed, fails again. For a service that a reload has
-    /// removed, give the name of its `vrrp_takeover`.
+    /// `cleanup` clears the service's failures, so that they no longer lower the node's priority or keep it out of
+    /// elections. The command then checks the service and repeats a failed stop. The exit status is 1 if that check or
+    /// stop fails. If a reload has removed the service, pass the name of its `vrrp_takeover` block as NAME.
     ///
-    /// `restart` stops and starts the service and those listed after it, without counting a failure. The VIP is down meanwhile if
-    /// the service is listed before `address`. The exit status is 1 if an agent fails or the service is not active on this
-    /// node.
+    /// `restart` restarts the service and all later services of its `vrrp_takeover` block. The restart does not count
+    /// as a failure. If the block lists the service before the entry `address`, the VIP is down during the restart. The
+    /// exit status is 1 if a stop or start fails, or if the service is not active on this node.
     ///
-    /// `unmanage` suspends the monitoring, starting and recovery of the service on this node, for manual work. The unmanaged
-    /// state survives reloads, crashes, upgrades and reboots, and is a WARNING in `status --check`. The service is still stopped when the VIP
-    /// leaves the node, and a backup with an unmanaged service does not take over.
+    /// `unmanage` suspends the monitoring, starting and recovery of the service on this node, for manual work. The
+    /// unmanaged state survives reloads, crashes, upgrades and reboots, and is a WARNING in `status --check`. vrrpd
+    /// still stops an unmanaged service when the VIP leaves the node. A backup with an unmanaged service does not take
+    /// over.
     ///
-    /// `manage` probes an unmanaged service and resumes its monitoring.
+    /// `manage` checks an unmanaged service and resumes its monitoring.
     Service {
         /// A vrrp_service
         name: String,
@@ -182,10 +186,11 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Drain a real server or override its weight
     ///
-    /// `drain` sends the real server no new connections, while existing ones continue. With `persistence_timeout`, known
-    /// clients keep connecting to the drained server unless the sysctl `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides its
-    /// configured weight. `ready` removes the override, so that the configuration and the health checks apply again. An override
-    /// survives a reload and a restart of the daemon, but not a reboot.
+    /// `drain` stops new connections to the real server, while existing ones continue. With `persistence_timeout`,
+    /// returning clients keep connecting to the drained server unless the sysctl
+    /// `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides the real server's configured weight. `ready`
+    /// undoes `drain` or `weight`, so that the configuration and the health checks apply again. An override survives a
+    /// reload and a restart of the daemon, but not a reboot.
     Server {
         /// The virtual server: 10.0.0.100:80/tcp, fwmark:3 or group:NAME
         virtual_server: String,

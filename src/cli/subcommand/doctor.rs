@@ -26,7 +26,8 @@ pub(in crate::cli) struct DoctorArgs {
     /// Examine this network namespace; overrides net_namespace
     #[arg(short = 's', long, value_name = "NAME")]
     namespace: Option<OsString>,
-    /// List the virtual routers on this interface, without a configuration. With -f, check only the instances on it
+    /// List the virtual routers on this interface, without a configuration. With -f, check only the instances on this
+    /// interface
     #[arg(long, value_name = "NAME", value_parser = parse_interface)]
     interface: Option<IfName>,
     /// How long to listen [default: three advert intervals, 3s to 10s]

@@ -47,8 +47,9 @@ pub(super) enum Subcommand {
     Command(CommandArgs),
     /// Find out why adverts do not get through, and list the virtual routers on a link
     ///
-    /// Listens on the configured interfaces, tests this host's firewall and probes the VIPs. It needs CAP_NET_RAW but no running
-    /// daemon, and also works next to keepalived. It changes no rule, sysctl or address, and sends no advert. Run it on every node.
+    /// Listens on the configured interfaces, tests this host's firewall and probes the VIPs. The command needs
+    /// CAP_NET_RAW, and works with vrrpd, keepalived or no daemon running. It changes no rule, sysctl or address, and
+    /// sends no advert. Run `vrrpd doctor` on every node.
     ///
     /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
     /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,
@@ -79,7 +80,8 @@ pub(super) enum Subcommand {
     /// Runs the daemon's state machines with the given configurations on a simulated network, and prints the state changes and
     /// which node holds each VIP. The exit status is 1 if an --expect condition is not met.
     ///
-    /// TIME is measured from the start, such as 10s, 500ms or 1m30s. +DURATION ends the event after that long.
+    /// TIME is the time since the start of the simulation, such as 10s, 500ms or 1m30s. With +DURATION, the simulated
+    /// failure ends after that duration.
     #[command(override_usage = "vrrpd simulate [OPTIONS] [NAME=]FILE...")]
     Simulate(Box<ScenarioFlags>),
     /// Explain the code of a lint, health problem or finding, or list the codes

@@ -46,12 +46,13 @@ pub enum Query {
     },
     /// Show all nodes of the cluster and whether each VIP has a standby
     ///
-    /// Polls the nodes in the `nodes` line of `global_defs`, and shows the state and priority of each instance on each node. Then
-    /// reports split brain, instances without a master or a standby, differences between the running configurations, and nodes
-    /// that are in maintenance or do not reply.
+    /// Polls the nodes in the `nodes` line of `global_defs`, and shows the state and priority of each instance on each
+    /// node. The command then reports split brain, instances without a master or a standby, differences between the
+    /// running configurations, and nodes that are in maintenance or do not reply.
     ///
-    /// The exit status is 0 if nothing is wrong, 1 if there is a warning, and 2 if a VIP is on two nodes, on no node or on a
-    /// failing node. It is 3 for a usage error, or if the daemon is unreachable or has no `nodes` line.
+    /// The exit status is 0 if nothing is wrong, 1 if there is a warning, and 2 if a VIP is on two nodes, on no node or
+    /// on a failing node. The exit status is 3 for a usage error, or if the daemon is unreachable or has no `nodes`
+    /// line.
     Nodes {
         /// Print JSON
         #[arg(long)]
@@ -73,12 +74,13 @@ pub enum Query {
     /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. The command also waits for
     /// vrrpd to start, and exits with status 3 if vrrpd does not start.
     ///
-    /// `held` means that this node is MASTER or receives adverts from a MASTER, whose health checks may be failing.
-    /// `served` is a synonym of `held`. `verified` means that a `client_probe` succeeds, on this node or on a node in the
-    /// `nodes` line.
+    /// The condition `held` means that this node is MASTER or receives adverts from a MASTER, even an unhealthy one.
+    /// `served` is a synonym of `held`. `verified` means that a `client_probe` succeeds, on this node or on a node in
+    /// the `nodes` line.
     ///
-    /// `settled` requires `held`, and that all notify scripts have finished. The instance must also not be in maintenance,
-    /// in a switchover hold or in FAULT. A FAULT from a check with `selects_role` is allowed.
+    /// `settled` means that the condition `held` is met and all notify scripts have finished. An instance is not
+    /// settled in maintenance, in FAULT, or while a switchover suspends its preemption. A FAULT caused by a check with
+    /// `selects_role` is ignored.
     Wait {
         /// An instance or a sync group
         name: String,
@@ -95,7 +97,7 @@ pub enum Query {
     },
     /// Print the Prometheus metrics
     ///
-    /// If the daemon is not running, the output has only the `up` gauges, set to 0.
+    /// If the daemon is not running, the output has only `vrrpd_up` and `keepalived_up`, both set to 0.
     Metrics {
         /// Replace FILE atomically instead of printing, for the textfile collector of node_exporter
         #[arg(long, value_name = "FILE", allow_hyphen_values = true, value_hint = ValueHint::FilePath)]
