@@ -20,7 +20,7 @@ pub enum ControlCommand {
         /// Only report what the reload would do.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         dry_run: bool,
-        /// Reject the reload if its plan has warnings.
+        /// Reject the reload if a dry run would print warnings.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         deny_warnings: bool,
     },
@@ -102,8 +102,8 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Enter maintenance even if no other node takes over, or if the other node's checks seem to be failing. Leave
-        /// maintenance without checking any node.
+        /// Enter maintenance even if no other node takes over, or if the other node's checks seem to be failing. With
+        /// `"on":false`, leave maintenance without checking any node.
         #[serde(default)]
         force: bool,
         /// Wait until a client probe gets an answer from the new master. Without an answer, fail and try to undo the

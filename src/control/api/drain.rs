@@ -11,15 +11,17 @@ use super::states::DrainRole;
 /// What an instance does for the TCP connections that began before the last move of its VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
-    /// `draining` on the old master, and `forwarding` on the new one.
+    /// `draining` on the old master, which finishes its connections. `forwarding` on the new master, which forwards
+    /// their packets.
     pub role: DrainRole,
-    /// When the drain or the forwarding ends at the latest.
+    /// The deadline for the drain or the forwarding.
     pub until: Timestamp,
     /// The seconds left until the time in `until`, rounded up.
     pub seconds_left: u64,
-    /// The connections that a draining node still has. `None` until they have been counted, and on the new master.
+    /// The number of connections still open on the old master. `None` before the first count, and on the new master.
     pub connections: Option<u64>,
-    /// The node to which the new master forwards. `None` on the old master, and after an upgrade.
+    /// The old master, to which this node forwards established connections. `None` on the old master, and after an
+    /// upgrade.
     pub predecessor: Option<IpAddr>,
 }
 

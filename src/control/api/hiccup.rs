@@ -12,7 +12,8 @@ pub struct Hiccup {
     pub at: Timestamp,
     /// How long the hiccup lasted.
     pub seconds: f64,
-    /// `pause`, `check`, `link` or `lost_adverts` on the old master, and `silent_master` on the node that took over.
+    /// The cause of the hiccup. The old master reports `pause`, `check`, `link` or `lost_adverts`, and the node that
+    /// took over reports `silent_master`.
     pub kind: String,
     /// A description of the hiccup, for the operator.
     pub detail: String,

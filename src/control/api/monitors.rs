@@ -47,13 +47,16 @@ pub struct Check {
     pub probes: Vec<String>,
     /// The state of the check. `pending` means that it has no result yet, and `unused` that no instance tracks it.
     pub state: CheckState,
-    /// Whether the state affects the instances. Some scripts take effect only after their first success.
+    /// Whether the check's result affects the instances that track it. False for a disabled check, and for a script
+    /// that vrrpd ignores until its first success.
     pub in_effect: bool,
     /// When the check last changed between passing and failing.
     pub since: Option<Timestamp>,
-    /// When the last run ended. For a failing check, this and the following fields describe the last failed run.
+    /// When the last run ended. For a failing check, `at`, `exit_status`, `detail` and `output` describe the last
+    /// failed run.
     pub at: Option<Timestamp>,
-    /// The last exit status, or `None` if the script timed out, was killed or has not run, or if the check has probes.
+    /// The last exit status, or `None` if the script timed out, was killed or has not run, or if the check uses `probe`
+    /// instead.
     pub exit_status: Option<i32>,
     /// How the script last ended, such as `exited with status 1`, why a probe failed, or why the check is disabled.
     pub detail: String,

@@ -46,7 +46,7 @@ pub struct ClusterNode {
     pub version: Option<String>,
     /// When the last valid reply arrived. `None` for this node, and for a node that has never replied.
     pub last_seen: Option<Timestamp>,
-    /// Set while the node's state is not known. `instances` is then empty.
+    /// Set while the node gives no valid reply to polls. `instances` is then empty.
     pub unknown: Option<UnknownNode>,
     /// The state of each virtual router that the node runs.
     pub instances: Vec<NodeInstance>,
@@ -57,7 +57,7 @@ pub struct ClusterNode {
 pub struct UnknownNode {
     /// Why the last poll gave no valid reply.
     pub reason: String,
-    /// When the node became unknown.
+    /// When the node's state became unknown.
     pub since: Timestamp,
 }
 
@@ -95,7 +95,7 @@ pub struct ClusterFinding {
     pub severity: Verdict,
     /// What the finding is about: usually the name of an instance or node.
     pub subject: String,
-    /// One sentence that names the instance and the nodes.
+    /// A one-sentence description that names the instance and the nodes.
     pub message: String,
 }
 

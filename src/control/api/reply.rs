@@ -117,8 +117,8 @@ pub struct Report {
     pub done: bool,
     /// The result of the command, or the state that a failed command has left.
     pub message: String,
-    /// What the client probes have shown. Present only if `switchover` or `maintenance` has consulted the probes or
-    /// moved a VIP.
+    /// Whether a client probe has verified the move. Present only if `switchover` or `maintenance` has moved a VIP or
+    /// examined the client probes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<MoveState>,
 }

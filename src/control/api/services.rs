@@ -31,12 +31,11 @@ pub struct Takeover {
     /// Set while the node leaves its VIPs to other nodes because one of its services failed.
     #[serde(rename = "gave_up")]
     pub penalty: Option<ServicePenalty>,
-    /// Whether the node stays out of the VRRP election, during the backoff after a service failure or because
-    /// a service is unmanaged.
+    /// Whether the node stays out of the VRRP election, because a service has just failed or is unmanaged.
     pub abstains: bool,
-    /// The service that keeps the VIPs down although this node won the election.
+    /// The service that keeps this node from adding the VIPs, although the node won the election.
     pub vip_blocked_by: Option<String>,
-    /// Whether a service that a reload removed or changed could not be stopped, and so may still be running.
+    /// Whether vrrpd failed to stop a service after a reload removed or changed it.
     pub removed_service_may_run: bool,
 }
 
@@ -85,12 +84,12 @@ pub struct Failure {
 /// takes the VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServicePenalty {
-    /// The service whose failure caused the penalty, unless a reload has removed that service.
+    /// The service whose failure lowered this node's priority. `None` if a reload has removed that service.
     pub service: Option<String>,
-    /// When the penalty for a service failure ends and the configured priority is restored. `None` while the
-    /// services are still stopping.
+    /// When the node regains its configured priority after the service failure. `None` while the services are still
+    /// stopping.
     pub until: Option<Timestamp>,
-    /// End of the backoff after a service failure. Until then the node stays out of the VRRP election.
+    /// When the node rejoins the VRRP election after the service failure.
     pub backoff_until: Option<Timestamp>,
 }
 

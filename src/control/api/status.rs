@@ -28,7 +28,7 @@ use super::virtual_servers::{ServerExplanation, VirtualServer};
 pub struct Node {
     /// Version of the JSON schema.
     pub schema: u8,
-    /// The node name: `router_id`, or the host name if that is not set.
+    /// The node name: `router_id`, or else the host name.
     pub node: String,
     /// The version of the running daemon.
     pub version: String,
@@ -130,8 +130,7 @@ pub struct Instance {
     pub preempt: bool,
     /// The current VRRP master, or `None` if this node is not MASTER and receives no adverts.
     pub master: Option<Master>,
-    /// The VRRP master down interval in seconds. `None` unless this node is a backup that takes over when
-    /// that interval expires.
+    /// The VRRP master down interval in seconds. Set only on a backup that would take over when that interval expires.
     pub takes_over_after: Option<f64>,
     /// The VIPs, including those of `virtual_ipaddress_excluded`.
     pub addresses: Vec<Address>,
@@ -156,7 +155,7 @@ pub struct Instance {
     /// The service start or stop that the instance is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<Box<PendingService>>,
-    /// The preempted master that must stop its services before this node starts them.
+    /// The previous master, while this node waits for it to stop its services.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_master: Option<IpAddr>,
     /// The instance's `vrrp_takeover` block, with its services.
@@ -168,8 +167,7 @@ pub struct Instance {
     /// Set while the instance is waiting for its lease, or is MASTER without one.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "lacks_lease")]
     pub missing_lease: Option<Box<NoLease>>,
-    /// The current error in reaching etcd. A backup probes etcd, so the error can appear before the instance
-    /// needs its lease.
+    /// The current error in reaching etcd. Backups also test their access to etcd, and report errors here.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "store_fault")]
     pub etcd_error: Option<Box<NoLease>>,
     /// The node that must be fenced before services can start here.
@@ -181,12 +179,12 @@ pub struct Instance {
     /// Set while the instance drains or forwards TCP connections (`drain_connections`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<Box<Drain>>,
-    /// Why the last move of the VIPs broke TCP connections despite `drain_connections`. The old master reports this
-    /// until the drain's time limit has passed.
+    /// Why the last move of the VIPs broke TCP connections despite `drain_connections`. The old master has this field
+    /// until the time limit of `drain_connections` has passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_warning: Option<String>,
-    /// The last ten hiccups (brief failures) since the VRRP process started, oldest first. Without `drain_connections`,
-    /// only hiccups of the kind `pause` are recorded.
+    /// The last ten hiccups (failures of up to 2 s) since the VRRP process started, oldest first. Without
+    /// `drain_connections`, only stalls of the master (kind `pause`) are recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hiccups: Vec<Hiccup>,
     /// Whether notify scripts of the instance are queued or running.
@@ -210,11 +208,11 @@ pub struct PendingService {
 /// Why a node does not have its etcd lease, or would not get it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoLease {
-    /// Why this node has no etcd lease: either the node that holds the lease, or the etcd error.
+    /// Why this node has no etcd lease. The text names the lease holder or the etcd error.
     pub detail: String,
     /// When this node first requested the etcd lease or detected the etcd error.
     pub since: Timestamp,
-    /// Whether this node has won the VRRP election but lacks the etcd lease and receives no adverts. In that
+    /// Whether this node has won the VRRP election but lacks the etcd lease, while no other node advertises. In that
     /// case probably no node holds the VIP.
     #[serde(default)]
     pub no_master: bool,

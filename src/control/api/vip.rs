@@ -19,17 +19,17 @@ pub struct VipStatus {
     pub severity: Verdict,
     /// The name or address of the node that holds the VIPs, if exactly one such node is known.
     pub holder: Option<String>,
-    /// One sentence that names the instance and the nodes.
+    /// A one-sentence description that names the instance and the nodes.
     pub message: String,
     /// What the operator should do, if the verdict has a specific remedy.
     pub remedy: Option<String>,
     /// Whether a `client_probe` gets an answer from the VIP. Only `verified` shows that clients are served.
     #[serde(default)]
     pub verification: Verification,
-    /// The node whose client probe is the evidence for `verified` or `failed`.
+    /// The node that ran the client probe, if `verification` is `verified` or `failed`.
     #[serde(default)]
     pub observer: Option<String>,
-    /// The most recent outage that a client probe has observed and that has ended.
+    /// The last completed outage that a client probe has observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_outage: Option<Box<EndedOutage>>,
     /// Whether another node reports that the instance is flapping there.
@@ -61,7 +61,7 @@ pub struct EndedOutage {
     pub observer: String,
     /// When the probe's first failed run began.
     pub since: Timestamp,
-    /// When a run succeeded again, the master changed, or the probe paused.
+    /// When the probe succeeded again, the master changed, or the probe paused.
     pub until: Timestamp,
     /// The probe's last error.
     pub error: String,

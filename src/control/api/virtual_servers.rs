@@ -116,7 +116,7 @@ pub struct CheckResult {
     /// Whether this health check allows traffic to the real server. The value stays true while a failed check has
     /// retries left.
     pub up: bool,
-    /// Whether the health check has yet to succeed for the first time. Until then its failures are ignored.
+    /// Whether vrrpd ignores this check's failures because the check has never succeeded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
     /// The latest result. `unknown` means that a local error prevented the check, and `waiting` that there is no
