@@ -332,8 +332,15 @@ impl Elections {
                 let wanted = self.assessor(cx).wanted_socket(slot);
                 cx.out.extend(wanted.map(Action::Listen));
             }
+
+            let earlier_pause = self.instances[slot].election().last_pause();
             self.run_instance_timer(slot, cx);
-            debug_assert!(self.instances.due(now) != Some(slot), "slot {slot} makes no progress");
+            // The advert after a new pause is due at once if the rules for which it waits exist already.
+            debug_assert!(
+                self.instances.due(now) != Some(slot)
+                    || self.instances[slot].election().last_pause() != earlier_pause,
+                "slot {slot} makes no progress"
+            );
         }
     }
 
