@@ -11,8 +11,8 @@ from functools import partial
 from balancer import Balancer
 from dns_load import queries_during, resolves_over_udp, resolves_without_cache, upstream_resolver
 from http_load import backend, requests_during
-from machine import HOST, REPOSITORY, VIP, Failure, expect, host, wait_for
-from pair import VIP6, VIPS
+from machine import HOST, REPOSITORY, Failure, expect, host, wait_for
+from pair import VIPS
 from reboot import request
 from ssh import install_ssh_server
 

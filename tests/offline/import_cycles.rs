@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use syn::visit::{self, Visit};
-use syn::{Attribute, ItemMod, ItemUse, UseTree, Visibility};
+use syn::{Attribute, Ident, ItemMod, ItemUse, UseTree, Visibility};
 
 const CRATES: [&str; 8] =
     ["src", "src/model", "src/host", "src/config", "src/proto", "src/sys", "src/control", "src/simulate"];
@@ -55,16 +55,21 @@ impl<'a> Crate<'a> {
     }
 
     fn record_use(&mut self, prefix: &[String], tree: &UseTree) {
-        let (item, name) = match tree {
-            UseTree::Path(step) => return self.record_use(&joined(prefix, &step.ident), &step.tree),
+        match tree {
+            UseTree::Path(step) => self.record_use(&joined(prefix, &step.ident), &step.tree),
             UseTree::Group(group) => {
-                return group.items.iter().for_each(|tree| self.record_use(prefix, tree));
+                for tree in &group.items {
+                    self.record_use(prefix, tree);
+                }
             }
-            UseTree::Glob(_) => return drop(self.record(prefix)),
-            UseTree::Name(leaf) => (&leaf.ident, &leaf.ident),
-            UseTree::Rename(leaf) => (&leaf.ident, &leaf.rename),
-        };
-        let target = self.record(&joined(prefix, item));
+            UseTree::Glob(_) => drop(self.record(prefix)),
+            UseTree::Name(leaf) => self.record_alias(&leaf.ident, &joined(prefix, &leaf.ident)),
+            UseTree::Rename(leaf) => self.record_alias(&leaf.rename, &joined(prefix, &leaf.ident)),
+        }
+    }
+
+    fn record_alias(&mut self, name: &Ident, written: &[String]) {
+        let target = self.record(written);
         self.aliases.insert(joined(&self.current, name), target);
     }
 
@@ -141,7 +146,7 @@ impl<'ast> Visit<'ast> for Crate<'_> {
     fn visit_visibility(&mut self, _: &'ast Visibility) {}
 }
 
-fn joined(path: &[String], segment: &impl ToString) -> ItemPath {
+fn joined(path: &[String], segment: &Ident) -> ItemPath {
     [path, &[segment.to_string()]].concat()
 }
 
