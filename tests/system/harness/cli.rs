@@ -57,7 +57,7 @@ impl RunningCommand {
     }
 }
 
-fn command_for(node: &Node, text: &[&str]) -> Command {
+pub(crate) fn command_for(node: &Node, text: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text);
     command

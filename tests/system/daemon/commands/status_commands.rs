@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::harness::cli::run_command;
+use crate::harness::cli::{command_for, run_command};
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
@@ -212,7 +212,10 @@ fn commands_show_the_valid_names_and_all_vips_of_a_named_instance() {
         }
 
         assert!(node.stop(LIMIT).success());
-        let (_, output) = run_command(&node, &["status"]);
+        // Outside the node's namespace, the command could find the keepalived of another test.
+        let mut status = command_for(&node, &["status"]);
+        let output = lab.host(1).namespace().inside(|| status.output()).unwrap();
+        let output = String::from_utf8(output.stderr).unwrap();
         assert!(output.contains("`vrrpd -t` or `journalctl -u vrrpd`"), "{output}");
     });
 }
