@@ -345,7 +345,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
              `nopreempt` or a longer `preempt_delay` takes over only with --release. {}",
             time.as_secs_f64(),
-            firewall_remedy(name)
+            firewall_remedy(&argument)
         ),
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Release) => format!(
             "{name}: no node took over, so this node took the VIP back after an interruption of {:.1} s. {CHECK_PEER}",
@@ -354,7 +354,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         TargetOutcome::NoPeerTookOver(time, MoveMethod::Offer) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. {}",
             time.as_secs_f64(),
-            firewall_remedy(name)
+            firewall_remedy(&argument)
         ),
         TargetOutcome::SplitBrain(conflict) => {
             format!(
@@ -370,8 +370,9 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
              command when the agent has finished, or add --force to interrupt it"
         ),
         TargetOutcome::Unmanaged(service) => format!(
-            "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \
-             --force to stop it anyway"
+            "{name}: still MASTER, because service {service} is unmanaged. Run {} first, or add --force to stop it \
+             anyway",
+            service_command(service, "manage")
         ),
         TargetOutcome::EtcdUnreachable => format!(
             "{name}: still MASTER, because etcd is unavailable here, and no other node can take over without it. `vrrpd \
@@ -517,7 +518,8 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
                 ReportedServiceState::from(*state)
             );
             if let Some(other) = also_failed {
-                text += &format!("\nThe priority stays low until `vrrpd service {other} cleanup` is run too");
+                let command = service_command(other, "cleanup");
+                text += &format!("\nThe priority stays low until {command} is run too");
             }
             Outcome::Done(text)
         }
@@ -533,7 +535,8 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             };
             Outcome::Done(format!(
                 "Service {service} is unmanaged: it is not monitored, started or recovered. {effect}. \
-                 Run `vrrpd service {service} manage` to resume."
+                 Run {} to resume.",
+                service_command(service, "manage")
             ))
         }
         ServiceOutcome::Managed => Outcome::Done(format!("Service {service} is managed")),
@@ -541,10 +544,10 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             failed("it is not active on this node; `vrrpd status` shows which node is MASTER".to_owned())
         }
         ServiceOutcome::BlockedByUnmanaged(other) => {
-            failed(format!("service {other} is unmanaged; run `vrrpd service {other} manage` first"))
+            failed(format!("service {other} is unmanaged; run {} first", service_command(other, "manage")))
         }
         ServiceOutcome::BlockedByFailedStop(other) => {
-            failed(format!("service {other} failed to stop; run `vrrpd service {other} cleanup` first"))
+            failed(format!("service {other} failed to stop; run {} first", service_command(other, "cleanup")))
         }
         ServiceOutcome::Failed(other, failure) => {
             let risk = if failure.task == Task::Stop { " and may still run here" } else { "" };
@@ -559,10 +562,13 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
     }
 }
 
-fn firewall_remedy(name: &str) -> String {
+fn service_command(service: &str, action: &str) -> String {
+    format!("`vrrpd service {} {action}`", name_argument(service))
+}
+
+fn firewall_remedy(argument: &str) -> String {
     format!(
-        "If this node's firewall drops the other node's adverts, run `vrrpd maintenance on --force --release {}`",
-        name_argument(name)
+        "If this node's firewall drops the other node's adverts, run `vrrpd maintenance on --force --release {argument}`"
     )
 }
 
@@ -578,6 +584,17 @@ mod tests {
         let text = message("web", &TargetOutcome::StaysBackup(Priority::DEFAULT, adverts), "lb2");
         let (before, _) = text.split_once("`vrrpd switchover web` on lb2").unwrap();
         assert!(before.contains("a failure or maintenance on this node"), "{text}");
+    }
+
+    #[test]
+    fn a_suggested_command_quotes_the_name_of_a_service() {
+        let text = message("web", &TargetOutcome::Unmanaged("db;1".into()), "lb2");
+        assert!(text.contains("Run `vrrpd service 'db;1' manage` first"), "{text}");
+
+        let outcome = ServiceOutcome::BlockedByFailedStop("db;1".into());
+        let reply = ServiceReply { service: "app".into(), action: ServiceAction::Cleanup, outcome };
+        let Outcome::Failed(text) = service_outcome(&reply) else { panic!("the command succeeds") };
+        assert!(text.ends_with("run `vrrpd service 'db;1' cleanup` first"), "{text}");
     }
 
     #[test]

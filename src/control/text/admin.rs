@@ -2,6 +2,7 @@
 //! escaped yet.
 
 use chrono::Utc;
+use vrrpd_model::text::name_argument;
 
 use crate::api::{AdminStatus, Instance, Timestamp};
 
@@ -22,19 +23,20 @@ pub(super) fn notes(instance: &Instance) -> impl Iterator<Item = String> {
 /// Returns the sentences of `vrrpd why` for those states, with the command that ends each.
 pub(super) fn sentences(instance: &Instance) -> Vec<String> {
     let name = &instance.name;
+    let argument = name_argument(name);
     let mut sentences = Vec::new();
     if let Some(one) = &instance.maintenance {
         let what = describe(one, "has been in maintenance");
-        sentences.push(format!("{name} {what}. To end it, run `vrrpd maintenance off {name}`"));
+        sentences.push(format!("{name} {what}. To end it, run `vrrpd maintenance off {argument}`"));
     }
     if let Some(one) = &instance.hold {
         let what = describe(one, "has been held after a switchover");
         let outranks_master =
             instance.master.as_ref().is_none_or(|master| master.priority < instance.priority);
         let command = if instance.preempt && outranks_master {
-            format!("`vrrpd switchover --back {name}`")
+            format!("`vrrpd switchover --back {argument}`")
         } else {
-            format!("`vrrpd switchover {name}` on the MASTER")
+            format!("`vrrpd switchover {argument}` on the MASTER")
         };
         sentences.push(format!("{name} {what}. To move the VIP back, run {command}"));
     }
