@@ -187,17 +187,7 @@ impl WatchedUnit {
     }
 
     fn record(&mut self, at: Instant, mut observed: UnitObservation) {
-        let has_lost_peer = self.before.has_peer_probe && !observed.has_peer_probe;
-        if has_lost_peer && self.answered_at.is_none() {
-            await_lost_observer(&mut observed);
-        }
-        // Lost polls must not prevent the undo. If that node is gone, the undo fails and this one stays MASTER.
-        if has_lost_peer && observed.successor.is_none() {
-            observed.successor.clone_from(&self.latest.successor);
-        }
-        if self.arrived_at.is_some() {
-            keep_earlier_failures(&mut observed, &self.latest);
-        }
+        self.bridge_lost_polls(&mut observed);
 
         self.has_outranked |= observed.outranks_holder == Some(true);
         if observed.awaits_scripts {
@@ -207,6 +197,21 @@ impl WatchedUnit {
             self.drain = DrainPhase::Ended(observed.at);
         }
         self.latest = observed;
+    }
+
+    /// Completes `observed` with what the other nodes have reported earlier, so that a lost poll changes no result.
+    fn bridge_lost_polls(&self, observed: &mut UnitObservation) {
+        let has_lost_peer = self.before.has_peer_probe && !observed.has_peer_probe;
+        if has_lost_peer && self.answered_at.is_none() {
+            await_lost_observer(observed);
+        }
+        // If that node is gone, the undo fails and this one stays MASTER.
+        if has_lost_peer && observed.successor.is_none() {
+            observed.successor.clone_from(&self.latest.successor);
+        }
+        if self.arrived_at.is_some() {
+            keep_earlier_failures(observed, &self.latest);
+        }
     }
 
     fn status_on_new_master(&mut self, at: Instant, arrived_at: Instant) -> Status {
