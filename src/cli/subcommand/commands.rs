@@ -107,8 +107,8 @@ pub(in crate::cli) enum CommandArgs {
         /// Change nothing, and list what the reload would change, interrupt or reject
         #[arg(long, conflicts_with = "main_pid")]
         dry_run: bool,
-        /// Reject the reload if --dry-run would warn, for example of a split brain, an interruption or a VIP move. What
-        /// to reject
+        /// Reject the reload if --dry-run would warn, for example of a split brain, an interruption or a VIP move. The
+        /// only value
         #[arg(long, value_name = "WHAT", value_parser = ["warnings"], conflicts_with_all = ["force", "main_pid"])]
         deny: Option<String>,
         /// Apply the configuration despite new errors, failing probes or risky edits. Invalid lines are ignored, as

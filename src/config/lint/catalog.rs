@@ -79,7 +79,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "check-reversed",
-        title: "the check of a service has the opposite result",
+        title: "a health check fails while its service runs",
         why: "`reverse` inverts the result, and `quorum_max 0` requires that no such process runs. The VIP \
               therefore moves to a node whose service has failed, or to none.",
         example: "vrrp_script chk { script \"/usr/bin/pidof haproxy\" weight -60 reverse }",
@@ -96,7 +96,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "check-tests-differ",
-        title: "a health check tests something else on one node",
+        title: "a health check differs between the nodes",
         why: "The nodes serve the same clients, so a check with another port or path is probably mistyped, and \
               always fails on one node. A check that is `/bin/true` only on the master never moves the VIP.",
         example: "a.conf: probe tcp 127.0.0.1:8080\nb.conf: probe tcp 127.0.0.1:8008",
@@ -596,7 +596,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "untracked-check",
-        title: "a health check is not tracked, and an instance has no other",
+        title: "a health check is unused, although an instance has no check",
         why: "The `vrrp_script` or `vrrp_track_process` has no effect, so the VIP stays on a node whose service has \
               failed.",
         example: "vrrp_script chk { ... }\nvrrp_instance web { ... }      # without track_script { chk }",

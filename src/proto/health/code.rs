@@ -161,8 +161,8 @@ impl Code {
                 "master_unreachable",
                 Warning,
                 "MASTER does not answer polls",
-                "Run `vrrpd status` on the MASTER, and check its firewall and its `metrics` line. A firewall that drops \
-                 the polls may drop clients too. If that node now runs keepalived, remove it from the `nodes` line.",
+                "Run `vrrpd status` on the MASTER, and check its firewall and its `metrics` line. The firewall may be \
+                 dropping clients too. If the MASTER now runs keepalived, remove it from the `nodes` line.",
             ),
             Self::InterfaceDown => (
                 "interface_down",
