@@ -46,46 +46,51 @@ fn a_returning_higher_priority_node_regains_the_vip() {
     }
 }
 
-#[test]
-fn services_stop_before_they_start_on_the_preempting_node() {
-    let (agents, directory) = (Agents::new(), TempDir::with_prefix("vrrpd-hook-").unwrap());
-    let received = directory.path().join("tokens");
-    let notify =
-        executable(directory.path(), "hook", &format!("echo $VRRPD_TOKEN >> {}", received.display()));
-    let cluster = Cluster::of(|number, priority| {
-        let text =
-            agents.configuration(number, priority, &format!("notify_master {} root", notify.display()));
-        text.replace(" fail_limit", &(lease("release") + " fail_limit"))
-    });
-    let [first, second] = &cluster.nodes;
-    let wait = |what, condition: &dyn Fn() -> bool| {
-        cluster.lab.wait(LIMIT, what, || {
-            for service in ["fs", "app"] {
-                assert!(!(agents.runs(1, service) && agents.runs(2, service)), "{service} runs on both");
-            }
-            condition()
-        })
-    };
-    wait("node 1 serves", &|| agents.is_active(first, 1));
-    let token = |number| {
-        wait("it has a token", &|| agents.token(number, "app").is_some());
-        agents.token(number, "fs").unwrap()
-    };
-    let mut tokens = vec![token(1)];
-    first.signal(Signal::SIGTERM);
-    wait("node 2 serves", &|| agents.is_active(second, 2));
-    tokens.push(token(2));
-    wait("its hook has run", &|| {
-        fs::read_to_string(&received).is_ok_and(|text| text.contains(&format!("{}\n", tokens[1])))
-    });
-    agents.calls(2);
-    let started_at = Instant::now();
-    first.restart();
-    wait("node 1 serves again", &|| agents.is_active(first, 1));
-    assert_eq!(agents.calls(2), "stop app with, stop fs without");
-    assert!(agents.calls(1).ends_with(TAKEN));
-    tokens.push(token(1));
-    assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
-    let none = cluster.wait_for_holder(0, started_at).outage;
-    assert!(none < Duration::from_secs(2), "{none:?}");
+/// A busy machine can make etcd elect another leader, which would prolong the outage.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn services_stop_before_they_start_on_the_preempting_node() {
+        let (agents, directory) = (Agents::new(), TempDir::with_prefix("vrrpd-hook-").unwrap());
+        let received = directory.path().join("tokens");
+        let notify =
+            executable(directory.path(), "hook", &format!("echo $VRRPD_TOKEN >> {}", received.display()));
+        let cluster = Cluster::of(|number, priority| {
+            let text =
+                agents.configuration(number, priority, &format!("notify_master {} root", notify.display()));
+            text.replace(" fail_limit", &(lease("release") + " fail_limit"))
+        });
+        let [first, second] = &cluster.nodes;
+        let wait = |what, condition: &dyn Fn() -> bool| {
+            cluster.lab.wait(LIMIT, what, || {
+                for service in ["fs", "app"] {
+                    assert!(!(agents.runs(1, service) && agents.runs(2, service)), "{service} runs on both");
+                }
+                condition()
+            })
+        };
+        wait("node 1 serves", &|| agents.is_active(first, 1));
+        let token = |number| {
+            wait("it has a token", &|| agents.token(number, "app").is_some());
+            agents.token(number, "fs").unwrap()
+        };
+        let mut tokens = vec![token(1)];
+        first.signal(Signal::SIGTERM);
+        wait("node 2 serves", &|| agents.is_active(second, 2));
+        tokens.push(token(2));
+        wait("its hook has run", &|| {
+            fs::read_to_string(&received).is_ok_and(|text| text.contains(&format!("{}\n", tokens[1])))
+        });
+        agents.calls(2);
+        let started_at = Instant::now();
+        first.restart();
+        wait("node 1 serves again", &|| agents.is_active(first, 1));
+        assert_eq!(agents.calls(2), "stop app with, stop fs without");
+        assert!(agents.calls(1).ends_with(TAKEN));
+        tokens.push(token(1));
+        assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
+        let none = cluster.wait_for_holder(0, started_at).outage;
+        assert!(none < Duration::from_secs(2), "{none:?}");
+    }
 }
