@@ -6,8 +6,9 @@ use std::time::Duration;
 use vrrpd_proto::drain::GRACE_PERIOD;
 use vrrpd_simulate::lan::SegmentOutcome;
 
-use super::super::conf::secs;
-use super::super::seeds::seeds;
+use super::super::client::scenario::Event;
+use super::super::conf::{ms, secs};
+use super::super::seeds::{seeds, single_seed};
 use super::hiccup::Hiccup;
 use super::plan::{Plan, steps};
 use super::run::{Run, Sample};
@@ -15,6 +16,8 @@ use super::session::{Accepted, Fate, Session};
 
 /// How much longer the segments of a connection may go unanswered, and how long rules may outlast the last drain.
 const TOLERANCE: Duration = secs(3);
+/// For how long a lost advert or announcement may keep SYNs from the master.
+const BRIEF_LOSS: Duration = ms(500);
 
 /// What the keyword has changed for one connection. `docs/reference/switchover.md` and
 /// `docs/dev/handover-internals.md` list the costs.
@@ -49,6 +52,9 @@ pub(crate) fn run(default_seeds: u64) {
         let plan = Plan::generate(seed);
         let with = Run::with_keyword(&plan);
         let without = with.control(&plan);
+        if single_seed().is_some() {
+            println!("With the keyword:\n{}Without it:\n{}", with.timeline(), without.timeline());
+        }
         match (Comparison { plan: &plan, with: &with, without: &without }).judge() {
             Ok(found) => found.into_iter().for_each(|change| *changes.entry(change).or_default() += 1),
             Err(harm) => violations.push(format!(
@@ -93,7 +99,7 @@ impl Comparison<'_> {
     /// Returns for how many steps both runs have the same masters. A parting advert and its answer shift the later
     /// adverts, so that random loss or a further hiccup may hit other packets in each run.
     fn comparable_length(&self) -> usize {
-        if self.plan.site.loss == 0 && self.plan.hiccups.is_empty() {
+        if self.plan.site.loss == 0 && self.plan.hiccups.is_empty() && !self.plan.may_end_hold() {
             return self.plan.length;
         }
         let differs = |step: usize| {
@@ -114,12 +120,27 @@ impl Comparison<'_> {
             is_control_misdirected = without == SegmentOutcome::Lost
                 && (is_control_misdirected || with.syn == SegmentOutcome::Delivered);
 
+            // The order of their announcements decides which of several masters gets the client.
+            if with.syn == SegmentOutcome::Reset && is_split(&self.without.samples[step]) {
+                continue;
+            }
+            if with.syn == SegmentOutcome::Lost && self.is_brief_loss(step) {
+                continue;
+            }
+
             let mut controls = self.without.samples[step.saturating_sub(shift)..].iter().take(1 + 2 * shift);
             if !is_control_misdirected && controls.all(|control| is_worse(with.syn, control.syn)) {
                 return Err(format!("a SYN in step {step} is {:?} instead of {without:?}", with.syn));
             }
         }
         Ok(())
+    }
+
+    /// Whether the network loses packets, and SYNs arrive again soon after `step`. A parting advert makes such a network
+    /// lose other packets in each run.
+    fn is_brief_loss(&self, step: usize) -> bool {
+        let mut next = self.with.samples[step..].iter().take(steps(BRIEF_LOSS));
+        self.plan.site.loss > 0 && next.any(|sample| sample.syn == SegmentOutcome::Delivered)
     }
 
     /// A node that is stopping cannot take over, so it may wait for a master only as long as a backup would.
@@ -196,6 +217,16 @@ impl Comparison<'_> {
         longest_series(self.without.samples[..step].iter().map(is_split)) > steps(secs(1))
     }
 
+    /// Returns how many steps the split brain lasts that includes `step`, or 0 if there is none.
+    fn length_of_split_brain(&self, step: usize) -> usize {
+        let (earlier, later) = self.with.samples.split_at(step);
+        let remaining = later.iter().take_while(|sample| is_split(sample)).count();
+        if remaining == 0 {
+            return 0;
+        }
+        remaining + earlier.iter().rev().take_while(|sample| is_split(sample)).count()
+    }
+
     /// Returns why the node that has accepted a connection may reset it in `step`.
     fn documented_reset(&self, accepted: Accepted, step: usize) -> Option<Change> {
         let samples = &self.with.samples[..=step];
@@ -203,20 +234,22 @@ impl Comparison<'_> {
             samples.iter().rev().map(|sample| sample.nodes[accepted.connection.host()]).collect();
         let without_vip = states.iter().take_while(|state| !state.holds_vip).count();
         let before = &samples[step.saturating_sub(1)].nodes;
-        let is_forwarded = before.iter().any(|node| node.holds_vip && node.has_drain_state);
+        let host_before = before[accepted.connection.host()];
+        let is_forwarded =
+            host_before.has_link && before.iter().any(|node| node.holds_vip && node.has_drain_state);
+        let has_lost_vip_in_pause =
+            self.plan.has_event(Event::DeleteVip) && host_before.is_paused && !host_before.holds_vip;
         if states[0].is_down {
             Some(Change::ResetAfterStop)
         } else if without_vip >= steps(self.plan.keyword.time - secs(1)) {
             Some(Change::ResetAtTimeLimit)
-        } else if states.iter().take(without_vip + 1).any(|state| state.is_failing) {
+        } else if has_lost_vip_in_pause || states.iter().take(without_vip + 1).any(|state| state.is_failing) {
             Some(Change::ResetInFailure)
         } else if count_masters(&samples[accepted.step..]) > 2 {
             Some(Change::ResetAfterThirdMaster)
         } else if self.plan.has_hiccups() && without_vip >= steps(GRACE_PERIOD) && !is_forwarded {
             Some(Change::ResetWithoutForwarding)
-        } else if samples.iter().rev().take_while(|sample| is_split(sample)).count()
-            > steps(Hiccup::MAX_LENGTH)
-        {
+        } else if self.length_of_split_brain(step) > steps(Hiccup::MAX_LENGTH) {
             Some(Change::ResetInSplitBrain)
         } else {
             None

@@ -82,9 +82,18 @@ impl Plan {
         matches!(planned.event, Event::Upgrade).then_some(planned.node)
     }
 
-    /// Whether the plan has a hiccup, or a failing check that may be one.
+    /// Whether the plan has a hiccup, or a failing check or a lost link that may be one.
     pub(super) fn has_hiccups(&self) -> bool {
-        !self.hiccups.is_empty() || self.events.iter().any(|planned| planned.event == Event::ServiceFails)
+        !self.hiccups.is_empty() || self.has_event(Event::ServiceFails) || self.has_event(Event::LinkDown)
+    }
+
+    pub(super) fn has_event(&self, event: Event) -> bool {
+        self.events.iter().any(|planned| planned.event == event)
+    }
+
+    /// Whether the parting advert of a sync group may reach a third node that is on hold, which ends the hold.
+    pub(super) fn may_end_hold(&self) -> bool {
+        self.site.is_grouped && self.site.priorities.len() > 2 && self.has_event(Event::Switchover)
     }
 
     pub(super) fn has_hiccup_boundary_in(&self, step: usize) -> bool {

@@ -58,6 +58,21 @@ impl Run {
     pub(super) fn control(&self, plan: &Plan) -> Self {
         Runner::new(plan, Some(&self.starts)).run()
     }
+
+    /// Returns a line for each step in which the state of the cluster has changed.
+    pub(super) fn timeline(&self) -> String {
+        let mut text = String::new();
+        let mut previous = String::new();
+        for (step, sample) in self.samples.iter().enumerate() {
+            let nodes: Vec<String> = sample.nodes.iter().map(NodeState::describe).collect();
+            let line = format!("SYN {:?}; {}", sample.syn, nodes.join("; "));
+            if line != previous {
+                text += &format!("{step:>5}: {line}\n");
+            }
+            previous = line;
+        }
+        text
+    }
 }
 
 struct Runner<'a> {
@@ -144,6 +159,22 @@ impl NodeState {
             is_failing: has_link && host.engine().is_some_and(is_failing),
             has_drain_state: host.has_drain_state(),
         }
+    }
+
+    fn describe(&self) -> String {
+        let mut text = if self.holds_vip { "VIP" } else { "no VIP" }.to_owned();
+        for (applies, condition) in [
+            (self.is_down, ", down"),
+            (self.is_failing, ", failing"),
+            (self.is_paused, ", paused"),
+            (!self.has_link, ", no link"),
+            (self.has_drain_state, ", drain"),
+        ] {
+            if applies {
+                text += condition;
+            }
+        }
+        text
     }
 }
 
