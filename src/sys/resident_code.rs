@@ -8,7 +8,7 @@ use nix::sys::mman::munlockall;
 
 use crate::os::{Locking, ProgramHeader, loaded_objects, lock_memory};
 
-/// The most code and constants that are loaded in advance from one file, in bytes. The packaged binary has 10.2 MiB, of
+/// The most code and constants that are loaded in advance from one file, in bytes. The packaged binary has 11.9 MiB, of
 /// which a daemon uses nine tenths anyway. A debug build has 60 MiB or more, most of which never runs.
 const MAX_PRELOAD: usize = 13 << 20;
 
