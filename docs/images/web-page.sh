@@ -11,7 +11,7 @@ cd "$(dirname "$0")/../.."
 
 url=http://192.0.2.1:9165/
 # In pixels. A narrower window gets the layout for phones. The height must end between two cards.
-size=1100,814
+size=1100,792
 
 if [ "${1:-}" != --in-namespaces ]; then
     [ "$EUID" = 0 ] || fail "this script needs root"
