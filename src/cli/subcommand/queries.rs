@@ -79,8 +79,8 @@ pub enum Query {
     /// the `nodes` line.
     ///
     /// `settled` means that the condition `held` is met and all notify scripts have finished. An instance is not
-    /// settled in maintenance, in FAULT, or while a switchover suspends its preemption. A FAULT caused by a check with
-    /// `selects_role` is ignored.
+    /// settled in maintenance, in FAULT, or while a switchover suspends its preemption. However, an instance can be
+    /// settled in a FAULT that a check with `selects_role` causes.
     Wait {
         /// An instance or a sync group
         name: String,

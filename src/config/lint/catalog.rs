@@ -61,7 +61,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "check-of-other-host",
-        title: "a health check tests another host than its own",
+        title: "a health check tests a host other than its own",
         why: "A check that names one node's address has the same result on all nodes. When that node fails, the \
               backup's check fails too, and no node holds the VIP. Likewise, a real server whose `connect_ip` is \
               another real server keeps its connections when it fails.",
@@ -147,7 +147,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "client-probe-locks-out",
-        title: "a client probe can get its node blocked",
+        title: "a server may ban the node that runs a client probe",
         why: "A `tcp` probe connects without logging in. After `max_connect_errors` such connections, MySQL and MariaDB \
               block the node's address, also for replication. sshd logs each one, and fail2ban's aggressive mode bans \
               the address.",
@@ -199,7 +199,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "drain-with-role",
-        title: "a drain keeps clients on a node that has lost its role",
+        title: "a drain keeps clients on a former primary",
         why: "`drain_connections` is for proxies, where every node can serve every client. During a drain, existing \
               connections still reach the old master. A database there may have become a replica.",
         example: "vrrp_script primary { selects_role ... }\nvrrp_instance db { drain_connections 60 track_script { primary } ... }",
@@ -596,7 +596,7 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "untracked-check",
-        title: "a health check is unused, although an instance has no check",
+        title: "a health check is unused, and an instance tracks no check",
         why: "The `vrrp_script` or `vrrp_track_process` has no effect, so the VIP stays on a node whose service has \
               failed.",
         example: "vrrp_script chk { ... }\nvrrp_instance web { ... }      # without track_script { chk }",
