@@ -34,17 +34,12 @@ fn handover_of(model: &Model) -> UpgradeHandover {
     }
 }
 
-/// Checks that the upgrade state written by released versions, kept in a fixture file, can still be read. If this
-/// fails, give new fields `#[serde(default)]` or change the format version. `UPDATE=1` rewrites the fixture, which is
-/// right only for a format that has never been released.
+/// Checks that the upgrade state written by released versions can still be read. The fixture is that of a daemon with
+/// `daemon.conf`, and must never be rewritten. If this fails, give new fields `#[serde(default)]` or change the format
+/// version.
 #[test]
 fn what_earlier_versions_hand_over_can_be_read() {
-    let recorded = fixtures().join("form-1.json");
-    let model = model_of(&fixtures().join("daemon.conf")).unwrap();
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&recorded, serde_json::to_vec_pretty(&handover_of(&model)).unwrap()).unwrap();
-    }
-    let handover = UpgradeHandover::read(&std::fs::read(recorded).unwrap()).unwrap();
+    let handover = UpgradeHandover::read(&std::fs::read(fixtures().join("form-1.json")).unwrap()).unwrap();
     assert_eq!(handover.instances.len(), 3);
     assert_eq!(handover.model.instances.len(), 3);
     assert_eq!(handover.model.virtual_servers.len(), 2);
