@@ -188,7 +188,7 @@ impl Code {
                 Warning,
                 "Health check not in effect",
                 "Correct the script's path, permissions, user or first line, or its line in `track_script`, then run \
-                 `vrrpd reload`. While it is not in effect, this check detects no failure.",
+                 `vrrpd reload`. Until then, this check detects no failure.",
             ),
             Self::TrackFileFailed => (
                 "track_file_failed",
