@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use memchr::memmem;
 use vrrpd_config::{FileSource, Outline, Problem, Request, Severity, Sources, lint};
 use vrrpd_model::config::AllowedLints;
 
@@ -103,6 +104,11 @@ pub(crate) fn allowed_lints(request: &Request<'_>, sources: &Sources) -> Allowed
 fn comments_in(path: &Path, source: &FileSource) -> HashMap<u32, Comment> {
     let content = source.content(path).unwrap_or_default();
     let mut comments = HashMap::new();
+    // Every start and reload searches all files, and most have no such comment.
+    if memmem::find(&content, PREFIX.as_bytes()).is_none() {
+        return comments;
+    }
+
     for (number, line) in (1..).zip(content.split(|byte| *byte == b'\n')) {
         if let Some(comment) = Comment::parse(&String::from_utf8_lossy(line)) {
             comments.insert(number, comment);
