@@ -14,6 +14,8 @@ use crate::vrrp::Fault;
 /// Explains why a healthy tracked object causes a problem.
 const REVERSED: &str = "it is tracked with `reverse`";
 
+const REVERSED_REMEDY: &str = "With `reverse`, this state counts as a failure. If that is not intended, remove `reverse` \
+    from the line that tracks the object, and run `vrrpd reload`.";
 const PROBES_NOT_RUN: &str = "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. \
     The check recovers by itself when its probes run again.";
 const REPAIR_PROBED_SERVICE: &str =
@@ -36,7 +38,14 @@ struct Description {
     kind: ObjectKind,
     /// A sentence that names the object and its state.
     summary: String,
-    detail: Option<Redacted>,
+    detail: Option<Detail>,
+}
+
+/// Why the state of a tracked object is a problem.
+enum Detail {
+    /// The object is healthy, but tracked with `reverse`.
+    Reversed,
+    Failure(Redacted),
 }
 
 impl TrackedView<'_> {
@@ -63,13 +72,16 @@ impl TrackedView<'_> {
         if let Some(penalty) = penalty.filter(|_| !self.settings.priority.is_owner()) {
             summary += &format!(", which lowers the priority by {penalty}");
         }
-        let cause = match detail {
-            Some(detail) => Redacted::with_detail(summary, &detail),
+        let cause = match &detail {
+            Some(Detail::Reversed) => Redacted::with_detail(summary, &REVERSED.into()),
+            Some(Detail::Failure(failure)) => Redacted::with_detail(summary, failure),
             None => summary.into(),
         };
         let severity = if penalty.is_some() { Severity::Warning } else { Severity::Critical };
         let mut problem = Problem::with_secrets(code, kind, name, *since, &cause).with_severity(severity);
-        if code == Code::CheckFailed
+        if let Some(Detail::Reversed) = detail {
+            problem = problem.with_remedy(REVERSED_REMEDY);
+        } else if code == Code::CheckFailed
             && let Some(check) = self.check(name)
         {
             problem = problem.with_remedy(&self.check_remedy(check));
@@ -155,7 +167,7 @@ impl TrackedView<'_> {
         let link = IfName::new(name).and_then(|name| self.interfaces.by_name(&name));
         let (state, detail) = match link {
             None => ("does not exist", None),
-            Some(link) if link.up => ("is up", Some(REVERSED.into())),
+            Some(link) if link.up => ("is up", Some(Detail::Reversed)),
             Some(_) => ("is down", None),
         };
         let summary = format!("Interface {name} {state}");
@@ -179,12 +191,13 @@ impl TrackedView<'_> {
         let quorum = self.tracking.quorums().get(track.key)?;
         let (count, settings) = (quorum.processes(), quorum.settings());
         let (state, detail) = if quorum.is_met() {
-            ("is running", Some(REVERSED.into()))
+            ("is running", Some(Detail::Reversed))
         } else if count == 0 {
             ("is not running", None)
         } else {
             let max = settings.quorum_max.map_or_else(String::new, |max| format!(", `quorum_max` is {max}"));
-            ("has no quorum", Some(format!("{count} running, `quorum` is {}{max}", settings.quorum).into()))
+            let counts = format!("{count} running, `quorum` is {}{max}", settings.quorum);
+            ("has no quorum", Some(Detail::Failure(counts.into())))
         };
         let summary = format!("Tracked process {name} {state}");
         Some(Description { code: Code::TrackProcessFailed, kind: ObjectKind::TrackProcess, summary, detail })
@@ -193,16 +206,16 @@ impl TrackedView<'_> {
     fn session(&self, name: &str) -> Description {
         let is_up = self.tracking.is_session_up(name);
         let summary = format!("BFD session {name} is {}", if is_up { "up" } else { "down" });
-        let detail = is_up.then(|| REVERSED.into());
+        let detail = is_up.then_some(Detail::Reversed);
         Description { code: Code::BfdDown, kind: ObjectKind::BfdSession, summary, detail }
     }
 }
 
 fn describe_check(name: &str, check: &ScriptMonitor) -> Description {
     let (state, detail) = match check.last_failure() {
-        _ if check.state() == ScriptState::Up => ("passes", REVERSED.into()),
-        Some(failure) => ("failed", failure.describe()),
-        None => ("counts as failed", "its first run has not finished".into()),
+        _ if check.state() == ScriptState::Up => ("passes", Detail::Reversed),
+        Some(failure) => ("failed", Detail::Failure(failure.describe())),
+        None => ("counts as failed", Detail::Failure("its first run has not finished".into())),
     };
     let summary = format!("Health check {name} {state}");
     Description { code: Code::CheckFailed, kind: ObjectKind::Check, summary, detail: Some(detail) }
