@@ -117,13 +117,23 @@ pub struct AdminStatus {
     pub until: Option<Timestamp>,
     /// Whether a reboot ends the administrative state.
     pub until_boot: bool,
+    /// Whether vrrpd has set the state by itself, so that `by` names no user.
+    #[serde(skip)]
+    pub(crate) is_automatic: bool,
 }
 
 impl From<&CommandInfo> for AdminStatus {
-    fn from(CommandInfo { at, by, reason, until, until_boot, .. }: &CommandInfo) -> Self {
+    fn from(CommandInfo { at, by, reason, until, until_boot, is_automatic, .. }: &CommandInfo) -> Self {
         let time = |seconds| Timestamp::from_unix(Duration::from_secs(seconds));
         let (since, until) = (time(*at), until.map(time));
-        Self { since, by: by.clone(), reason: reason.clone(), until, until_boot: *until_boot }
+        Self {
+            since,
+            by: by.clone(),
+            reason: reason.clone(),
+            until,
+            until_boot: *until_boot,
+            is_automatic: *is_automatic,
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use chrono::DateTime;
 use vrrpd_model::units::IfName;
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
 
 use crate::api::Monitors;
 use crate::privacy::Audience;
@@ -326,4 +327,34 @@ fn a_host_that_does_not_answer_at_all_may_be_off() {
         let status = status(&pair, &cache);
         assert!(status.contains("192.0.2.2 is powered on") && !status.contains("Start vrrpd"), "{status}");
     }
+}
+
+#[test]
+fn the_start_of_a_maintenance_does_not_change_with_the_reading_of_the_clocks() {
+    let mut pair = start(WEB, WEB);
+    let info = CommandInfo { at: 20, ..CommandInfo::default() };
+    let action = OperatorAction::EnterMaintenance { release: false, force: false };
+    pair.lan
+        .send_command(LB2, OperatorCommand { id: 1, names: Vec::new(), action, info: info.into() })
+        .unwrap();
+
+    let mut cache = pair.cache(LB2);
+    let (unix_at_zero, error) = (Duration::from_secs(1_000), Duration::from_micros(20));
+    let [early, late] = [unix_at_zero - error, unix_at_zero + error].map(|reading| {
+        cache.set_clock(reading);
+        serde_json::to_string(&cache.health(&[]).problems[0].since).unwrap()
+    });
+    assert_eq!(early, late);
+}
+
+#[test]
+fn why_claims_no_higher_priority_after_an_election_that_the_address_has_decided() {
+    let mut pair = start(WEB, &WEB.replace("priority 150", "priority  150"));
+    pair.lan.network.firewalls.extend([LB1, LB2]);
+    pair.lan.run_for(FAILURE_DURATION);
+    pair.lan.network.firewalls.clear();
+    pair.lan.run_for(FAILURE_DURATION);
+
+    let why = text::explanation(&explain(&pair.cache(LB1), None), pair.now, Style::PLAIN);
+    assert!(why.contains("another node won the election") && !why.contains("higher"), "{why}");
 }

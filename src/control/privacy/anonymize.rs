@@ -64,7 +64,9 @@ impl Anonymize for Change {
 
 impl Anonymize for AdminStatus {
     fn anonymize(&mut self) {
-        OPERATOR.clone_into(&mut self.by);
+        if !self.is_automatic {
+            OPERATOR.clone_into(&mut self.by);
+        }
         self.reason.clear();
     }
 }
@@ -131,6 +133,23 @@ impl Anonymize for Explanation {
                 reply.node.anonymize();
                 reply.changes.anonymize();
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_proto::engine::CommandInfo;
+
+    use super::*;
+
+    #[test]
+    fn an_automatic_switchover_is_not_attributed_to_an_operator() {
+        for (by, is_automatic, expected) in [("alice", false, OPERATOR), ("vrrpd", true, "vrrpd")] {
+            let mut hold =
+                AdminStatus::from(&CommandInfo { by: by.to_owned(), is_automatic, ..CommandInfo::default() });
+            hold.anonymize();
+            assert_eq!(hold.by, expected);
         }
     }
 }

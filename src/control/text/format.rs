@@ -23,9 +23,10 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         "start" => "the instance started",
         "stop" => "vrrpd was stopped",
         "silence" => "no valid adverts arrived from a MASTER",
-        "preempted" => "this node preempted a lower-priority MASTER",
+        "preempted" => "this node preempted the MASTER",
         "release" => "the previous MASTER released the VIP",
-        "better_master" => "a higher-priority node took over",
+        // With equal priorities, the higher address wins.
+        "better_master" => "another node won the election",
         "fault" => "a required interface, check or other tracked object failed",
         "recovered" => "the cause of the FAULT state cleared",
         "group" => "its sync group changed state",

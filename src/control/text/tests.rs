@@ -313,7 +313,7 @@ fn a_state_change_names_its_reason_the_new_master_and_the_root_cause() {
     };
     assert_eq!(
         format::cause(&change),
-        "a higher-priority node took over (new MASTER: 10.0.0.2, priority 100); cause: check haproxy failed"
+        "another node won the election (new MASTER: 10.0.0.2, priority 100); cause: check haproxy failed"
     );
 }
 

@@ -17,7 +17,7 @@ pub enum Reason {
     /// No advert was accepted for the given time. The address is that of the last master, if there was one.
     #[serde(rename = "Silence", alias = "MasterDown")]
     MasterDown(Duration, Option<IpAddr>),
-    /// The instance preempted a lower-priority master. The fields are that master's address and priority.
+    /// The instance preempted a master. The fields are that master's address and priority.
     Preempted(IpAddr, Priority),
     /// The master with the given address sent a priority 0 advert.
     Release(IpAddr),
@@ -90,7 +90,8 @@ impl fmt::Display for Reason {
             Self::MasterDown(silent, None) => {
                 write!(f, "no valid advert from a master for {:.3} s", silent.as_secs_f64())
             }
-            Self::Preempted(from, priority) => write!(f, "{from} had the lower priority {priority}"),
+            // The undo of a move also preempts a master with a higher priority.
+            Self::Preempted(from, priority) => write!(f, "preempted {from}, which had priority {priority}"),
             Self::Release(from) => write!(f, "{from} resigned with priority 0"),
             Self::HigherPriority(from, priority)
             | Self::Switchover(Some((from, priority)))

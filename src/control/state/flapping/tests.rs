@@ -55,11 +55,7 @@ fn the_third_unplanned_move_is_reported_with_its_reason() {
     let cases: [(&[Step], &[Step], &str); 5] = [
         (START_AS_MASTER, FAILURE, "check haproxy failed"),
         (START_AS_MASTER, &with_services, "check haproxy failed"),
-        (
-            START_AS_MASTER,
-            &[(Backup, OUTRANKED), (Master, PREEMPTED)],
-            "this node preempted a lower-priority MASTER",
-        ),
+        (START_AS_MASTER, &[(Backup, OUTRANKED), (Master, PREEMPTED)], "this node preempted the MASTER"),
         (
             START_AS_MASTER,
             &[(Backup, Reason::AddressRemoved), (Master, RELEASE)],

@@ -262,7 +262,12 @@ impl ProblemView<'_> {
 
     /// Returns when an operator gave a command, or the boot time if that was earlier.
     fn time_of(&self, command: &CommandInfo) -> Instant {
-        Instant::ZERO + Duration::from_secs(command.at).saturating_sub(self.engine.unix_at_zero)
+        // Another process converts the result back, with its own reading of the clocks. Without the margin, a
+        // difference of a microsecond would show the whole second `at` as the second before.
+        const MARGIN: Duration = Duration::from_micros(500);
+
+        Instant::ZERO
+            + Duration::from_secs(command.at).saturating_add(MARGIN).saturating_sub(self.engine.unix_at_zero)
     }
 
     fn takeover(&self, entry: &TakeoverEntry) -> impl Iterator<Item = Problem> {
