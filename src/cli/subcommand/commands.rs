@@ -190,7 +190,8 @@ pub(in crate::cli) enum CommandArgs {
     /// returning clients keep connecting to the drained server unless the sysctl
     /// `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides the real server's configured weight. `ready`
     /// undoes `drain` or `weight`, so that the configuration and the health checks apply again. An override survives a
-    /// reload and a restart of the daemon, but not a reboot.
+    /// reload and a restart of the daemon, but not a reboot. The command is refused if no real server would get new
+    /// connections afterwards.
     Server {
         /// The virtual server: 10.0.0.100:80/tcp, fwmark:3 or group:NAME
         virtual_server: String,
@@ -207,6 +208,9 @@ pub(in crate::cli) enum CommandArgs {
         /// Text to show in `status` and `why`
         #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
         reason: Option<String>,
+        /// Proceed even if no real server gets new connections afterwards
+        #[arg(long)]
+        force: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -295,14 +299,14 @@ impl CommandArgs {
                 };
                 (command, json)
             }
-            Self::Server { virtual_server, real_server, action, weight, seconds, reason, json } => {
+            Self::Server { virtual_server, real_server, action, weight, seconds, reason, force, json } => {
                 let task = match (action, weight) {
                     (ServerAction::Drain, None) => RealServerAction::Drain,
                     (ServerAction::Ready, None) => RealServerAction::Ready,
                     (ServerAction::Weight, Some(weight)) => RealServerAction::Weight(weight),
                     _ => return Err(Outcome::usage("only the action `weight` takes a number")),
                 };
-                let command = RealServerCommand { virtual_server, real_server, task, seconds, reason };
+                let command = RealServerCommand { virtual_server, real_server, task, seconds, reason, force };
                 (ControlCommand::Server(command), json)
             }
         };

@@ -267,6 +267,9 @@ pub struct RealServerCommand {
     /// The reason for the override, shown by `vrrpd status` and `vrrpd why`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// Proceed even if no real server gets new connections afterwards.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// What `vrrpd server` does to a real server.

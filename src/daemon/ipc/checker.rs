@@ -83,6 +83,8 @@ pub(crate) enum ToChecker {
     IsMaster(bool),
     /// Replace the operator overrides for real servers.
     SetOverrides(Vec<RealServerOverride>),
+    /// Asks whether any real server would get new connections under this override.
+    ReviewOverride(RealServerOverride),
     /// Requests the status of one real server. The fields are the ID of the operator command, the virtual
     /// server and the real server.
     QueryRealServer(u32, String, String),
@@ -120,6 +122,8 @@ pub(crate) enum FromChecker {
     Problems { first: StatusCursor, problems: Vec<Problem>, next: Option<StatusCursor> },
     /// The status of all virtual servers just before they are removed. Sent only when SNMP traps need it.
     LastStatus(StatusPage),
+    /// The response to [`ToChecker::ReviewOverride`]: why no real server would get new connections, if that is so.
+    OverrideReview(Option<String>),
     /// The status of a real server, in response to [`ToChecker::QueryRealServer`].
     RealServer(u32, Option<String>),
     /// Up and down transitions of real servers, and of the quorums of virtual servers.

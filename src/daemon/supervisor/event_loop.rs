@@ -287,7 +287,7 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
             ChildrenEvent::ControlNeeded => self.start_control(),
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
-            ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
+            ChildrenEvent::ServerReply(id, outcome) => self.commands.reply(id, outcome),
             ChildrenEvent::SwitchoverAnswer(id, answer) => self.handle_handover_answer(id, answer),
             ChildrenEvent::VipsObserved(number, units) => {
                 self.commands.vips_observed(number, units.as_deref())

@@ -13,9 +13,9 @@ use super::factory::{CheckFactory, SucceededCommands};
 use super::mail_limiter::MailLimiter;
 use super::overrides::Overrides;
 use super::plan::{FullPlan, full_plan, plans};
-use super::pool::Pool;
 use super::pool::problems::ProblemView;
-use super::pool::status::{StatusView, describe_real};
+use super::pool::status::{StatusView, describe_outage, describe_real};
+use super::pool::{Pool, Real};
 use super::reload::Reload;
 use super::scheduler::{Location, Scheduler, check_at};
 use super::start::Start;
@@ -225,11 +225,24 @@ impl Balancer {
     /// Describes a real server's state in reply to an operator's drain or weight override; `None` if the
     /// names are unknown.
     pub fn describe_real_server(&self, server: &str, real: &str) -> Option<String> {
+        let (pool, real) = self.find_real_server(server, real)?;
+        Some(describe_real(pool, real))
+    }
+
+    /// Describes why no real server would get new connections under `proposed`, if that is so.
+    pub fn outage_after(&self, proposed: &RealServerOverride) -> Option<String> {
+        let (pool, real) = self.find_real_server(&proposed.server, &proposed.real)?;
+        describe_outage(pool, real, proposed.task.weight())
+    }
+
+    fn find_real_server(&self, server: &str, real: &str) -> Option<(&Pool, &Real)> {
         // The IPv4 and the IPv6 service of a fwmark have the same display name.
-        self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
-            let real = pool.reals.iter().find(|one| one.title() == real)?;
-            Some(describe_real(pool, real))
-        })
+        for pool in self.pools.iter().filter(|pool| pool.plan.title() == server) {
+            if let Some(real) = pool.reals.iter().find(|one| one.title() == real) {
+                return Some((pool, real));
+            }
+        }
+        None
     }
 
     /// Returns the real and sorry servers, each with the index of its virtual server, its entry in the first IPVS service

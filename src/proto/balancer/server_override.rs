@@ -33,6 +33,16 @@ pub enum OverrideKind {
     Weight(u32),
 }
 
+impl OverrideKind {
+    /// Returns the weight that the real server has under this override.
+    pub fn weight(self) -> u32 {
+        match self {
+            Self::Drain => 0,
+            Self::Weight(weight) => weight,
+        }
+    }
+}
+
 impl fmt::Display for OverrideKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -49,7 +49,9 @@ check "one is drained" "$(control server 10.0.0.100:80 10.1.1.2:80 drain --for 2
 check "the other one gets all" "$(answering)" "^rs2 $"
 eventually "status shows the reason" "control status" "^  10.1.1.2:80 +DRAINED .* 0 .1. +drain by (root .)?uid 0.?: disk, until "
 eventually "status --check warns" "control status --check" "^WARNING - real_server_drained 10.1.1.2:80"
-check "the last one is drained, too" "$(control server 10.0.0.100:80 10.1.2.2:80 drain)" "HAS NO QUORUM .weight 0 of 1.: no server gets new"
+check "the last one is refused" "$(control server 10.0.0.100:80 10.1.2.2:80 drain)" "^status 1$"
+check "the refusal changes nothing" "$(answering)" "^rs2 $"
+check "--force drains the last one" "$(control server 10.0.0.100:80 10.1.2.2:80 drain --force)" "HAS NO QUORUM .weight 0 of 1.: no server gets new"
 check "new connections are not served" "$(answering | wc -w)" "^0$"
 touch /tmp/$name.go
 eventually "the existing connection is served" "cat /tmp/$name.old" "^rs[12]"

@@ -185,3 +185,25 @@ fn the_reply_to_a_weight_override_names_a_check_that_replaces_it() {
         assert_eq!(reply.contains("not 5: `misc_dynamic`"), weight != 5, "{reply}");
     }
 }
+
+#[test]
+fn an_override_causes_an_outage_only_if_no_real_server_gets_new_connections_afterwards() {
+    let outage =
+        |harness: &Harness, real, task| harness.balancer.outage_after(&server_override(real, task, harness));
+
+    let mut harness = running(&pool("", "", ""));
+    assert_eq!(outage(&harness, "10.1.0.1:80", OverrideKind::Drain), None);
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Drain, &harness)]));
+    for task in [OverrideKind::Drain, OverrideKind::Weight(0)] {
+        assert_eq!(outage(&harness, "10.1.0.1:80", task), None);
+        assert!(outage(&harness, "10.1.0.2:80", task).unwrap().contains("is the last real server"));
+    }
+    assert_eq!(outage(&harness, "10.1.0.2:80", OverrideKind::Weight(5)), None);
+
+    // Without a sorry server, the remaining real server gets the connections even without the quorum.
+    assert_eq!(outage(&running(&pool("quorum 2", "", "")), "10.1.0.1:80", OverrideKind::Drain), None);
+    let with_sorry = running(&pool("quorum 2\nsorry_server 10.1.0.9 80", "", ""));
+    assert!(
+        outage(&with_sorry, "10.1.0.1:80", OverrideKind::Drain).unwrap().contains("sorry server 10.1.0.9:80")
+    );
+}

@@ -7,10 +7,10 @@ use std::os::fd::{BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_control::{RealServerAction, RealServerCommand};
+use vrrpd_control::{Outcome, RealServerCommand};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
-use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, StatusCursor, StatusPage};
+use vrrpd_proto::balancer::{StatusCursor, StatusPage};
 use vrrpd_proto::engine::{FailedVirtualServers, IpvsStatus};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::State;
@@ -22,6 +22,7 @@ use super::checker_child::{Kind, Mode, Retirement};
 use super::checker_config::{checker_part, is_needed};
 use super::needs;
 use super::probe_checks::ProbeChecks;
+use super::server_commands::{ServerCommand, ServerCommands, ServerStep};
 use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
@@ -42,9 +43,6 @@ use crate::daemon::supervisor::upgrade::{CheckerState, UpgradeHandover};
 use crate::daemon::systemd;
 use crate::dump::Dump;
 
-/// Reply to a `vrrpd server` command that has been saved but cannot take effect yet.
-const DEFERRED: &str =
-    "Override saved. It takes effect when the checker process can update the IPVS table again";
 /// Reason shown in the status of virtual servers while the checker process is down.
 const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
@@ -94,10 +92,7 @@ pub(crate) struct CheckerProcess {
     /// `MISC_CHECK` commands that were ignored until their first success and have succeeded, kept for the
     /// next checker process.
     proven: HashSet<Command>,
-    /// Ids of the `vrrpd server` commands that the checker process has not answered yet.
-    pending_commands: Vec<u32>,
-    /// IDs of the `vrrpd server` commands that were unanswered when the checker process exited.
-    lost_commands: Vec<u32>,
+    commands: ServerCommands,
     /// The status of the virtual servers just before the shutdown removed them ([`FromChecker::LastStatus`]).
     last_status: Option<StatusPage>,
 }
@@ -113,7 +108,7 @@ pub(super) enum CheckerEvent {
     /// A message to forward to the control process.
     Forward(Box<ToControl>),
     /// The reply to the `vrrpd server` command with this ID.
-    Reply(u32, String),
+    Reply(u32, Outcome),
     /// A page of health problems, and the cursor of the next page.
     Problems(Vec<Problem>, Option<StatusCursor>),
     /// From now on, the VRRP process must fail a check whose probes have no results.
@@ -154,8 +149,7 @@ impl CheckerProcess {
             error: None,
             overrides: ServerOverrides::load(RunFile::beside(&paths.worker, "servers")),
             proven: HashSet::new(),
-            pending_commands: Vec::new(),
-            lost_commands: Vec::new(),
+            commands: ServerCommands::default(),
             last_status: None,
         };
         checker.set_config(config);
@@ -223,47 +217,57 @@ impl CheckerProcess {
         self.process.send(&ToChecker::SetOverrides(self.overrides.all().to_vec()));
     }
 
-    /// Saves and applies a `vrrpd server` command of the user `by`. Returns the reply if it is known at once; otherwise
-    /// [`CheckerEvent::Reply`] follows.
+    /// Begins a `vrrpd server` command of the user `by`. Unless that fails, [`CheckerEvent::Reply`] follows.
     pub(super) fn override_server(
         &mut self,
         id: u32,
         command: &RealServerCommand,
         by: String,
-    ) -> Result<Option<String>, OverrideError> {
-        let (server, real) =
-            ServerOverrides::resolve(&self.model(), &command.virtual_server, &command.real_server)?;
-        let now = kernel::now();
-        let task = match command.task {
-            RealServerAction::Drain => Some(OverrideKind::Drain),
-            RealServerAction::Weight(weight) => Some(OverrideKind::Weight(weight)),
-            RealServerAction::Ready => None,
-        };
-        let action = task.map_or_else(|| "ready".to_owned(), |task| task.to_string());
+    ) -> Result<(), OverrideError> {
+        let names = ServerOverrides::resolve(&self.model(), &command.virtual_server, &command.real_server)?;
         let reason = command.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
-        info!("Real server {real} of {server}: {action} requested by {by}{reason}");
-        let entry = task.map(|task| RealServerOverride {
-            server: server.clone(),
-            real: real.clone(),
-            task,
-            by,
-            reason: command.reason.clone(),
-            since: now,
-            until: command.seconds.map(|seconds| now + Duration::from_secs(seconds.into())),
-        });
-        self.overrides.set(now, (&server, &real), entry)?;
-        self.send_overrides();
-        if !self.process.is_running() || self.error.is_some() {
-            return Ok(Some(DEFERRED.to_owned()));
+        let command = ServerCommand::new(kernel::now(), id, names, command, by.clone());
+
+        let action =
+            command.entry.as_ref().map_or_else(|| "ready".to_owned(), |entry| entry.task.to_string());
+        info!("Real server {} of {}: {action} requested by {by}{reason}", command.real, command.server);
+        self.commands.push(command);
+        self.advance_commands();
+        Ok(())
+    }
+
+    fn advance_commands(&mut self) {
+        while let Some(step) = self.commands.next_step(self.is_balancing()) {
+            match step {
+                ServerStep::Review(entry) => self.process.send(&ToChecker::ReviewOverride(entry)),
+                ServerStep::Apply(command) => self.apply_command(command),
+            }
         }
-        self.process.send(&ToChecker::QueryRealServer(id, server, real));
-        self.pending_commands.push(id);
-        Ok(None)
+    }
+
+    /// Saves and applies the override of a command.
+    fn apply_command(&mut self, ServerCommand { id, server, real, entry, .. }: ServerCommand) {
+        if let Err(error) = self.overrides.set(kernel::now(), (&server, &real), entry) {
+            return self.commands.reply(id, error.into());
+        }
+
+        self.send_overrides();
+        if self.is_balancing() {
+            self.process.send(&ToChecker::QueryRealServer(id, server, real));
+            self.commands.await_result(id);
+        } else {
+            self.commands.record_result(id, None);
+        }
+    }
+
+    /// Whether a checker process runs and can update the IPVS table.
+    fn is_balancing(&self) -> bool {
+        self.process.is_running() && self.error.is_none()
     }
 
     /// Whether a `vrrpd server` command has not been answered yet, or the process is being replaced.
     pub(super) fn is_busy(&self) -> bool {
-        !self.pending_commands.is_empty() || !self.lost_commands.is_empty() || self.retirement.is_some()
+        self.commands.is_busy() || self.retirement.is_some()
     }
 
     /// Applies a reloaded configuration, starting, replacing or stopping the checker process as needed. Returns whether
@@ -383,8 +387,8 @@ impl CheckerProcess {
     /// Keeps the checker process running, and returns its next event. Cancel-safe.
     pub(super) async fn next(&mut self) -> CheckerEvent {
         loop {
-            if !self.lost_commands.is_empty() {
-                return CheckerEvent::Reply(self.lost_commands.remove(0), DEFERRED.to_owned());
+            if let Some((id, outcome)) = self.commands.take_reply() {
+                return CheckerEvent::Reply(id, outcome);
             }
             if self.probes.take_unreported() {
                 return CheckerEvent::ProbesExpected;
@@ -447,10 +451,13 @@ impl CheckerProcess {
             FromChecker::Transitions(changes) => {
                 return Some(CheckerEvent::Forward(ToControl::ServerChanges(changes).into()));
             }
-            FromChecker::RealServer(id, reply) => {
-                self.pending_commands.retain(|pending| *pending != id);
-                return Some(CheckerEvent::Reply(id, reply.unwrap_or_else(|| DEFERRED.to_owned())));
+            FromChecker::OverrideReview(outage) => {
+                if let Some(command) = self.commands.record_review(outage) {
+                    self.apply_command(command);
+                }
+                self.advance_commands();
             }
+            FromChecker::RealServer(id, result) => self.commands.record_result(id, result),
             FromChecker::Timeouts(timeouts) => {
                 // Only the first report has the original values; a restarted process finds the configured ones.
                 self.undo.timeouts.get_or_insert(timeouts);
@@ -470,7 +477,7 @@ impl CheckerProcess {
     }
 
     fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
-        self.lost_commands.append(&mut self.pending_commands);
+        self.commands.record_exit();
         if let Some(retirement) = self.retirement.take() {
             self.start_after(Some(&retirement));
             if let Some(from) = retirement.status_query {

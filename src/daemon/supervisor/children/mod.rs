@@ -16,6 +16,7 @@ mod needs;
 mod probe_checks;
 mod router;
 mod seccomp_monitor;
+mod server_commands;
 mod server_overrides;
 mod undo_log;
 mod vrrp;

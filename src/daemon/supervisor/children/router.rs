@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use vrrpd_control::nodes::{SwitchoverAnswer, UnitObservation};
-use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
+use vrrpd_control::{BusCommand, Outcome, RealServerCommand};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::engine::IpvsStatus;
@@ -17,7 +17,6 @@ use super::bfd::BfdProcess;
 use super::checker::{CheckerEvent, CheckerProcess};
 use super::control::{ControlEvent, ControlProcess};
 use super::seccomp_monitor::SeccompMonitor;
-use super::server_overrides::OverrideError;
 use super::vrrp::{AfterExit, VrrpProcess};
 use crate::daemon::ipc::control::{FromControl, ToControl};
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
@@ -55,7 +54,7 @@ pub(crate) enum ChildrenEvent {
     /// Commands received over D-Bus.
     BusCommands(BTreeSet<BusCommand>),
     /// The reply to the `vrrpd server` command with this ID.
-    ServerReply(u32, String),
+    ServerReply(u32, Outcome),
     /// What a poll of the other nodes means for the command with this ID.
     SwitchoverAnswer(u32, SwitchoverAnswer),
     /// The answer to the request with this number, for a command that verifies its move.
@@ -179,15 +178,7 @@ impl Children {
         command: &RealServerCommand,
         by: String,
     ) -> Option<Outcome> {
-        match self.checker.override_server(id, command, by) {
-            Ok(reply) => reply.map(Outcome::Done),
-            Err(OverrideError::Unknown(message, did_you_mean)) => {
-                Some(Outcome::Refused { why: RefusalReason::UnknownName, message, did_you_mean })
-            }
-            Err(OverrideError::WriteFailed(error)) => Some(Outcome::Failed(format!(
-                "cannot save the real server override, so nothing was changed: {error}"
-            ))),
-        }
+        self.checker.override_server(id, command, by).err().map(Outcome::from)
     }
 
     /// Waits for one event of any child. Returns `None` if the event was only forwarded to another child.

@@ -6,7 +6,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
-use vrrpd_control::matches_server_name;
+use vrrpd_control::{Outcome, RefusalReason, matches_server_name};
 use vrrpd_model::config::Model;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
@@ -35,6 +35,19 @@ pub(crate) enum OverrideError {
     Unknown(String, Option<String>),
     /// The override file could not be written.
     WriteFailed(String),
+}
+
+impl From<OverrideError> for Outcome {
+    fn from(error: OverrideError) -> Self {
+        match error {
+            OverrideError::Unknown(message, did_you_mean) => {
+                Self::Refused { why: RefusalReason::UnknownName, message, did_you_mean }
+            }
+            OverrideError::WriteFailed(error) => {
+                Self::Failed(format!("cannot save the real server override, so nothing was changed: {error}"))
+            }
+        }
+    }
 }
 
 impl ServerOverrides {

@@ -152,6 +152,8 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
                     next: None,
                 });
             }
+            // Without IPVS, no real server gets connections.
+            Some(ToChecker::ReviewOverride(_)) => sender.report(&FromChecker::OverrideReview(None)),
             Some(ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..)) => {}
             _ => return Ok(()),
         }
@@ -355,6 +357,9 @@ impl Worker {
             ToChecker::SetProbes(list) => self.prober.configure(list, &mut self.sender)?,
             ToChecker::IsMaster(is_master) => self.settings.set_master(is_master, &mut self.ipvs),
             ToChecker::SetOverrides(overrides) => self.handle(Event::Overrides(overrides)),
+            ToChecker::ReviewOverride(proposed) => {
+                self.sender.report(&FromChecker::OverrideReview(self.balancer.outage_after(&proposed)));
+            }
             ToChecker::QueryRealServer(id, server, real) => {
                 let status = self.balancer.describe_real_server(&server, &real);
                 self.sender.report(&FromChecker::RealServer(id, status));

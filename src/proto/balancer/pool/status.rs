@@ -265,6 +265,29 @@ impl StatusView<'_> {
     }
 }
 
+/// Describes why no real server would get new connections if `real` had `weight`. Returns `None` if one would, or if
+/// `real` gets none now.
+pub(in crate::balancer) fn describe_outage(pool: &Pool, real: &Real, weight: u32) -> Option<String> {
+    if !real.is_alive || pool.is_sorry_active() || weight >= real.weight {
+        return None;
+    }
+
+    let (server, name) = (pool.plan.title(), real.title());
+    let remaining = pool.alive_weight() - u64::from(real.weight - weight);
+    let quorum = pool.needed_weight();
+    match &pool.plan.sorry {
+        _ if remaining == 0 => {
+            Some(format!("{name} is the last real server of {server} that is up and not drained"))
+        }
+        Some(sorry) if remaining < quorum => Some(format!(
+            "{server} would lose its quorum (weight {remaining} of {quorum}), so its sorry server {} would get all new \
+             connections",
+            sorry.title()
+        )),
+        Some(_) | None => None,
+    }
+}
+
 /// Describes the state of a real server and of the quorum, in reply to an operator's drain or weight override.
 pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
     let (server, name) = (pool.plan.title(), real.title());

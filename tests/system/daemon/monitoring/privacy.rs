@@ -235,7 +235,7 @@ mod in_guest {
             });
 
             let command = ["server", "10.0.0.100:80", "10.0.0.7:80"];
-            run_ok(&node, &[&command[..], &["drain", "--reason", REASON]].concat());
+            run_ok(&node, &[&command[..], &["drain", "--force", "--reason", REASON]].concat());
             assert_anonymous(&lab, &format!("(drain by root (uid 0): {REASON})"), "10.0.0.7:80 is drained");
 
             run_ok(&node, &[&command[..], &["ready"]].concat());
