@@ -73,6 +73,8 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         notified_at: None,
         is_master_unheard: false,
         reported_master: None,
+        is_master_not_in_peers: false,
+        foreign_vips: Vec::new(),
         lacks_vip: false,
         penalties: Vec::new(),
         adverts: Adverts::Unknown,

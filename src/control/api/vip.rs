@@ -32,6 +32,9 @@ pub struct VipStatus {
     /// The last completed outage that a client probe has observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_outage: Option<Box<EndedOutage>>,
+    /// Whether a client probe fails, and its observer is not known to be at fault.
+    #[serde(skip)]
+    pub(crate) is_unanswered: bool,
     /// Whether another node reports that the instance is flapping there.
     #[serde(skip)]
     pub(crate) is_peer_flapping: bool,
@@ -41,6 +44,12 @@ pub struct VipStatus {
 }
 
 impl VipStatus {
+    /// Whether the verdict shows an outage, or a difference between the nodes that predicts a split brain.
+    pub(crate) fn is_alarming(&self) -> bool {
+        self.severity == Verdict::Critical
+            || self.problems.iter().any(|problem| problem.code == Code::ConfigDrift)
+    }
+
     /// Returns what is known about the node `holder`, as in `served by lb1 (verified by lb2)` or `held by lb1`.
     pub fn holder_phrase(&self, holder: &str) -> String {
         match (&self.verification, &self.observer) {

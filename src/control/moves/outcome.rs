@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use vrrpd_model::text::{name_argument, visible};
 use vrrpd_proto::engine::{
-    Abort, CurrentMaster, DegradedPeer, Failback, FailedService, MoveMethod, OperatorReply, ServiceAction,
-    ServiceOutcome, ServiceReply, TargetOutcome,
+    Abort, CurrentMaster, DegradedPeer, Failback, FailedService, IncompletePeer, MoveMethod, OperatorReply,
+    ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome,
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::{Adverts, State};
 
 use crate::api::{MoveState, Outcome, RefusalReason, ReportedServiceState, Timestamp};
-use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
+use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY, shorten};
 
 /// The state of this node after a command that was undone incompletely.
 const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
@@ -32,6 +32,8 @@ pub(super) struct Conclusion {
     /// In the order of [`handed_over`].
     progress: Vec<Progress>,
     peers: PeerNames,
+    /// Lines that follow the message, and do not decide its success.
+    warnings: Vec<String>,
 }
 
 impl Conclusion {
@@ -43,7 +45,11 @@ impl Conclusion {
 
     /// `progress` is in the order of [`handed_over`].
     pub(super) fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
-        Self { reply, progress, peers }
+        Self { reply, progress, peers, warnings: Vec::new() }
+    }
+
+    pub(super) fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings, ..self }
     }
 
     /// Whether the command has moved VIPs to another node.
@@ -66,7 +72,11 @@ impl Conclusion {
     }
 
     pub(super) fn outcome(&self) -> Outcome {
-        confirmed_outcome_of(&self.reply, &self.progress, &self.peers)
+        let mut outcome = confirmed_outcome_of(&self.reply, &self.progress, &self.peers);
+        for warning in &self.warnings {
+            outcome.add_line(warning);
+        }
+        outcome
     }
 
     /// Like [`Self::outcome`], but tells what has become of a handover that no client probe is asked about.
@@ -141,10 +151,18 @@ pub(super) fn enters_maintenance(reply: &OperatorReply) -> bool {
     })
 }
 
+/// Whether a command has moved VIPs back to this node.
+pub(super) fn is_master_again(reply: &OperatorReply) -> bool {
+    has_outcome(reply, |outcome| *outcome == TargetOutcome::IsMaster)
+}
+
 fn is_undone(outcome: &TargetOutcome) -> bool {
     matches!(
         outcome,
-        TargetOutcome::PeerDegraded { .. } | TargetOutcome::RolledBack(..) | TargetOutcome::SplitBrain(_)
+        TargetOutcome::PeerDegraded { .. }
+            | TargetOutcome::PeerLacksVips { is_back: true, .. }
+            | TargetOutcome::RolledBack(..)
+            | TargetOutcome::SplitBrain(_)
     )
 }
 
@@ -181,6 +199,7 @@ fn peer_of(outcome: &TargetOutcome) -> Option<IpAddr> {
         | TargetOutcome::Unconfirmed { peer, .. }
         | TargetOutcome::InMaintenanceUnverified(peer)
         | TargetOutcome::PeerDegraded { peer: DegradedPeer { address: peer, .. }, .. }
+        | TargetOutcome::PeerLacksVips { peer: IncompletePeer { address: peer, .. }, .. }
         | TargetOutcome::RolledBack(Abort::PeerFailed(peer) | Abort::PeerStalled(peer), _)
         | TargetOutcome::ForcedOut(Abort::PeerFailed(peer) | Abort::PeerStalled(peer)) => Some(*peer),
         _ => None,
@@ -224,6 +243,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         )
         | TargetOutcome::NoFence
         | TargetOutcome::PeerDegraded { .. }
+        | TargetOutcome::PeerLacksVips { .. }
         | TargetOutcome::NothingToUndo { .. }
         | TargetOutcome::Superseded
         | TargetOutcome::Removed => false,
@@ -284,6 +304,15 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
              {floor} if all its own checks failed. The command was undone: {}. Run `vrrpd status` on {peer}, or add \
              --force to hand over anyway.",
             if *is_back { "this node is MASTER" } else { NOT_UP }
+        ),
+        TargetOutcome::PeerLacksVips { peer: IncompletePeer { missing, .. }, is_back: true } => format!(
+            "{name}: {peer} does not advertise {}, which would be on no node. The command was undone: this node is \
+             MASTER. Give {peer} the same VIPs and reload it, or add --force to hand over anyway.",
+            shorten(missing)
+        ),
+        TargetOutcome::PeerLacksVips { peer: IncompletePeer { missing, .. }, is_back: false } => format!(
+            "{name}: {peer} took over, but does not advertise {}, and {NOT_UP}. Give {peer} the same VIPs and reload it.",
+            shorten(missing)
         ),
         TargetOutcome::NothingToUndo { is_master } => {
             let subject = if name.is_empty() { String::new() } else { format!("{name}: ") };

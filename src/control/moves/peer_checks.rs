@@ -1,6 +1,6 @@
 //! With `nodes`, holds `switchover` and `maintenance` back until the other nodes have been polled, and their replies
-//! until the new master has reported the takeover. `maintenance off` is checked even without `nodes`, against what this
-//! node has observed itself, and waits for this node's health checks.
+//! until the new master has reported the takeover. `maintenance off` and `switchover --back` are checked even without
+//! `nodes`, against what this node has observed itself. The former also waits for this node's health checks.
 //!
 //! The control process polls. If it does not answer, a command continues as it would without `nodes`, except that
 //! `switchover --to` is refused.
@@ -12,7 +12,7 @@ use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
-use super::outcome::{Conclusion, enters_maintenance, handed_over, named_peers};
+use super::outcome::{Conclusion, enters_maintenance, handed_over, is_master_again, named_peers};
 use crate::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
 
 /// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
@@ -100,9 +100,7 @@ impl PeerChecks {
         if !self.is_enabled && to.is_some() {
             return Some(CheckResult::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
-        let needs_reports = is_rejoin(command.action) || verified(command.action).is_some();
-        let is_checked =
-            command.action == OperatorAction::LeaveMaintenance || (self.is_enabled && needs_reports);
+        let is_checked = is_rejoin(command.action) || (self.is_enabled && verified(command.action).is_some());
         if !is_checked {
             return Some(CheckResult::Execute(command));
         }
@@ -120,8 +118,10 @@ impl PeerChecks {
     /// other nodes must know before this one reboots. Otherwise returns the conclusion.
     pub(super) fn after(&mut self, now: Instant, id: u32, reply: OperatorReply) -> Option<Conclusion> {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
-        let concerns_peers =
-            !progress.is_empty() || !named_peers(&reply).is_empty() || enters_maintenance(&reply);
+        let concerns_peers = !progress.is_empty()
+            || !named_peers(&reply).is_empty()
+            || enters_maintenance(&reply)
+            || is_master_again(&reply);
         if !self.is_enabled || !concerns_peers {
             return Some(Conclusion::unreported(reply));
         }
@@ -194,9 +194,11 @@ impl PeerChecks {
             }
             (Stage::Before(command, _), _) => CheckResult::Execute(command),
             (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
-                let (reported, peers) = match answer {
-                    Some(SwitchoverAnswer::Progress { takeovers, peers, .. }) => (takeovers, peers),
-                    _ => (Vec::new(), PeerNames::default()),
+                let (reported, peers, warnings) = match answer {
+                    Some(SwitchoverAnswer::Progress { takeovers, peers, warnings, .. }) => {
+                        (takeovers, peers, warnings)
+                    }
+                    _ => (Vec::new(), PeerNames::default(), Vec::new()),
                 };
                 if reported.iter().any(|one| matches!(one, Progress::Waiting(_))) {
                     last_activity = now;
@@ -220,7 +222,7 @@ impl PeerChecks {
                     );
                     return None;
                 }
-                CheckResult::Conclude(id, Conclusion::new(reply, progress, peers))
+                CheckResult::Conclude(id, Conclusion::new(reply, progress, peers).with_warnings(warnings))
             }
         })
     }
@@ -287,6 +289,7 @@ mod tests {
             takeovers: vec![progress],
             peers: PeerNames::default(),
             without_drain: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use super::backups::BackupClassifier;
 use super::cluster::Cluster;
+use super::drained_servers;
 use super::finding::Finding;
 use super::router::{Member, VirtualRouter};
 use super::topology::Topology;
@@ -45,6 +46,7 @@ impl Assessment {
         }
 
         findings.extend_from_slice(topology.drift());
+        findings.extend(drained_servers::findings(topology.cluster()));
         findings.sort_by_key(|finding| finding.kind);
         Self { vips, findings, standbys }
     }

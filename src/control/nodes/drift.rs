@@ -1,4 +1,4 @@
-//! Turns the inconsistencies that `vrrpd check --cluster` would report into findings.
+//! Turns the inconsistencies that `vrrpd check --cluster` would report, and those that only adverts show, into findings.
 
 use std::collections::HashSet;
 
@@ -8,7 +8,7 @@ use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
 use super::finding::{Finding, FindingKind};
-use super::router::{Incompatibility, VirtualRouter};
+use super::router::{Incompatibility, Member, VirtualRouter};
 use super::router_table::RouterTable;
 
 /// Limit on the description of a difference, which may list any number of addresses.
@@ -56,6 +56,35 @@ pub(super) fn record(
             table.router_mut(position).add_incompatibility(Incompatibility { nodes, description });
         }
         findings.push(finding);
+    }
+
+    for position in 0..table.routers().len() {
+        findings.extend(record_missing_peers(cluster, table.router_mut(position)));
+    }
+    findings
+}
+
+/// Records each backup whose `unicast_peer` lacks its master. The settings show that only with `unicast_src_ip`.
+fn record_missing_peers(cluster: &Cluster<'_>, router: &mut VirtualRouter<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let backups: Vec<Member<'_>> =
+        router.members().filter(|member| member.report.master_not_in_peers).collect();
+    for backup in backups {
+        let Some(address) = backup.report.master else { continue };
+        let Some(master) = router.members().find(|member| cluster.source(*member) == address) else {
+            continue;
+        };
+        let nodes = [backup.node, master.node];
+        if router.incompatibility(backup.node, master.node).is_some() {
+            continue;
+        }
+
+        let [from, to] = nodes.map(|node| cluster.label(node));
+        let text =
+            format!("differs: {from} sends no adverts to {to}; add {address} to `unicast_peer` on {from}");
+        let finding = cluster.finding(FindingKind::ConfigDrift, router, nodes, &text);
+        router.add_incompatibility(Incompatibility { nodes, description: finding.text.clone() });
+        findings.push(Finding { alerts: finding.instance.is_some(), ..finding });
     }
     findings
 }

@@ -8,6 +8,7 @@
 mod assessment;
 mod backups;
 mod cluster;
+mod drained_servers;
 mod drift;
 mod evidence;
 mod failover_observation;
@@ -51,14 +52,15 @@ pub(crate) use observation::InstanceObservation;
 pub use observation::UnitObservation;
 pub(crate) use observation::{Role, observe};
 pub(crate) use observers::probe_remedy;
+pub(crate) use obstacle::shorten;
 pub(crate) use overview_cache::OverviewCache;
 pub(crate) use own_member::{OwnInstance, OwnProbe};
 pub use progress::Progress;
 pub use reload::ReloadQuery;
 pub(crate) use report::escape;
 pub use report::{
-    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, PausedProbe, ServiceReport,
-    SilentLink,
+    CheckReport, ClientProbeReport, DrainedServer, InstanceReport, NodeReport, OutageReport, PausedProbe,
+    ServiceReport, SilentLink,
 };
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
 pub use switchover::{PeerNames, SwitchoverAnswer, SwitchoverQuery};

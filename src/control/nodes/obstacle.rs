@@ -128,7 +128,7 @@ fn cause(instance: &InstanceReport) -> String {
 }
 
 /// Lists the first few of `items`, and counts the others.
-fn shorten(items: &[impl Display]) -> String {
+pub(crate) fn shorten(items: &[impl Display]) -> String {
     let shown: Vec<String> = items.iter().take(MAX_ITEMS_SHOWN).map(ToString::to_string).collect();
     match items.len() - shown.len() {
         0 => shown.join(", "),

@@ -12,6 +12,9 @@ use super::readiness::obstacles;
 use super::router::{Member, VirtualRouter};
 use super::topology::{Topology, Unit};
 
+const PREEMPTION_REMEDY: &str =
+    "Correct that first, or run `vrrpd maintenance off NAME --force` to go ahead anyway";
+
 /// The return of one of this node's instances or sync groups to the election.
 pub(super) struct Rejoin<'a> {
     topology: &'a Topology<'a>,
@@ -31,7 +34,8 @@ impl<'a> Rejoin<'a> {
     /// Judges the command. It is never refused unless another node is MASTER or can be elected.
     pub(super) fn forecast(&self) -> Forecast {
         let second_master = self.unit.routers.iter().find_map(|router| self.refuse_second_master(router));
-        second_master.or_else(|| self.refuse_preemption()).unwrap_or(Forecast::Unknown)
+        let refusal = second_master.or_else(|| self.refuse_preemption());
+        refusal.or_else(|| self.refuse_preemption_of_unpolled()).unwrap_or(Forecast::Unknown)
     }
 
     /// Describes why this node would be of no use as a standby, if a health check is the reason.
@@ -133,16 +137,53 @@ impl<'a> Rejoin<'a> {
 
             let found = obstacles(self.topology, &moved, Some(master.node), self.local);
             if let Some(obstacle) = Purpose::Preemption.blocker(&found) {
-                let remedy =
-                    "Correct that first, or run `vrrpd maintenance off NAME --force` to go ahead anyway";
                 return Some(Forecast::unfit_successor(
                     self.topology.cluster().label(self.local),
                     &obstacle,
-                    remedy,
+                    PREEMPTION_REMEDY,
                 ));
             }
         }
         None
+    }
+
+    /// Like [`Self::refuse_preemption`], by the adverts of a master that gives no report, as without `nodes`.
+    fn refuse_preemption_of_unpolled(&self) -> Option<Forecast> {
+        let outranks_master = self.unit.instances_on(self.local).any(|own| own.report.outranks_master);
+        if !self.unit.preempts_on(self.local) || !outranks_master {
+            return None;
+        }
+
+        for router in &self.unit.routers {
+            let Some(own) = router.member(self.local) else { continue };
+            let Some(master) = own.report.master else { continue };
+            if self.peers(router).any(|peer| self.topology.cluster().source(peer) == master) {
+                continue;
+            }
+
+            if own.report.master_not_in_peers {
+                let reason = format!(
+                    "{master} would stay MASTER too, because this node's `unicast_peer` does not list it"
+                );
+                return Some(Forecast::Refused { reason, remedy: PREEMPTION_REMEDY });
+            }
+            if let Some(obstacle) = self.missing_vips(own) {
+                return Some(Forecast::unfit_successor("this node", &obstacle, PREEMPTION_REMEDY));
+            }
+        }
+        None
+    }
+
+    /// Returns the VIPs that the master of `own` advertises, and that this node's configuration lacks.
+    fn missing_vips(&self, own: Member<'_>) -> Option<Obstacle<'a>> {
+        let config = self.topology.config(self.local);
+        if config.allows("addresses-differ", &own.report.name) {
+            return None;
+        }
+
+        let mut missing = own.report.foreign_vips.clone();
+        missing.retain(|vip| !config.has_vip(*vip));
+        if missing.is_empty() { None } else { Some(Obstacle::MissingVips(missing)) }
     }
 
     fn preempted_master(&self, router: &VirtualRouter<'a>) -> Option<Member<'a>> {

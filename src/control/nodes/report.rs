@@ -39,6 +39,10 @@ pub struct NodeReport {
     pub instances: Vec<InstanceReport>,
     #[serde(default)]
     pub checks: Vec<CheckReport>,
+    /// The real servers that `vrrpd server` has drained or given weight 0. Omitted if the node has no virtual servers, or
+    /// their state is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drained_servers: Option<Vec<DrainedServer>>,
     /// The settings that `vrrpd check --cluster` compares.
     pub settings: NodeSettings,
 }
@@ -77,6 +81,15 @@ pub struct InstanceReport {
     /// Whether the adverts of `master` list none of the instance's VIPs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub master_lacks_vips: bool,
+    /// Whether the instance's `unicast_peer` does not list `master`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub master_not_in_peers: bool,
+    /// Whether the instance has a higher priority than `master`.
+    #[serde(skip)]
+    pub(crate) outranks_master: bool,
+    /// The VIPs of `master` that the instance did not have when the last advert arrived.
+    #[serde(skip)]
+    pub(crate) foreign_vips: Vec<IpAddr>,
     /// Whether the instance rejects the adverts of `master`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rejects_master: bool,
@@ -204,6 +217,15 @@ pub struct SilentLink {
     pub is_new: bool,
 }
 
+/// A real server that gets no new connections because of `vrrpd server`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct DrainedServer {
+    /// The name of the virtual server, such as `10.0.0.100:80/tcp`.
+    pub virtual_server: String,
+    /// The address and port of the real server.
+    pub real_server: String,
+}
+
 /// The state of a `vrrp_script`, as in [`Check`](crate::api::Check).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckReport {
@@ -268,7 +290,9 @@ impl NodeReport {
         let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
         let checks =
             self.checks.iter_mut().flat_map(|check| once(&mut check.name).chain(check.state.text_mut()));
-        for text in own.chain(instances).chain(checks).chain(self.settings.texts_mut()) {
+        let drained = self.drained_servers.iter_mut().flatten();
+        let drained = drained.flat_map(|server| [&mut server.virtual_server, &mut server.real_server]);
+        for text in own.chain(instances).chain(checks).chain(drained).chain(self.settings.texts_mut()) {
             *text = escape(text);
         }
         self

@@ -144,6 +144,10 @@ impl<'a> VirtualRouter<'a> {
         self.overlaps.iter().flat_map(|overlap| &overlap.members).copied()
     }
 
+    pub(super) fn incompatibilities(&self) -> &[Incompatibility] {
+        &self.incompatibilities
+    }
+
     pub(super) fn incompatibility(&self, first: usize, second: usize) -> Option<&Incompatibility> {
         let mut all = self.incompatibilities.iter();
         all.find(|found| found.nodes == [first, second] || found.nodes == [second, first])

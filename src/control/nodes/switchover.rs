@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Model;
 
 use super::cluster::Cluster;
+use super::drained_servers;
 use super::forecast::Forecast;
 use super::progress::{Progress, ProgressReview};
 use super::rejoin::Rejoin;
@@ -73,6 +74,8 @@ pub enum SwitchoverAnswer {
         peers: PeerNames,
         /// The VIPs that have moved to a node without `drain_connections`, although this node has the keyword.
         without_drain: Vec<IpAddr>,
+        /// A line of the command's output for each real server that is drained on only some nodes.
+        warnings: Vec<String>,
     },
 }
 
@@ -107,6 +110,7 @@ impl SwitchoverQuery {
                 takeovers: review.after(moved, to.as_deref()),
                 peers: name_peers(&cluster, peers),
                 without_drain: review.vips_without_drain(moved),
+                warnings: drain_warnings(&cluster),
             },
             Self::Rejoin { names, needs_health } => review.rejoin(names, *needs_health),
         }
@@ -246,6 +250,14 @@ fn refusal(mut lines: Vec<String>, remedy: &str) -> String {
     }
     lines.push(format!("Nothing was changed. {remedy}."));
     lines.join("\n")
+}
+
+fn drain_warnings(cluster: &Cluster<'_>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for finding in drained_servers::findings(cluster) {
+        warnings.push(format!("Warning: {}. {}", finding.text, finding.remedy.unwrap_or_default()));
+    }
+    warnings
 }
 
 fn unknown_node(cluster: &Cluster<'_>, name: &str) -> SwitchoverAnswer {

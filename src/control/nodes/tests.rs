@@ -9,6 +9,7 @@ use std::time::Duration;
 use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
 use vrrpd_proto::health::Failure;
 use vrrpd_proto::plan::{Facts, Peers, Plan, plan};
+use vrrpd_proto::track::FailureKind;
 
 use super::report::ServiceReport;
 use super::*;
@@ -70,7 +71,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
                 state,
                 error: if words.contains(&"+no_result") { "" } else { "tcp 192.0.2.100:80 failed" }
                     .to_owned(),
-                failure: None,
+                failure: words.contains(&"+local").then_some(FailureKind::Local),
                 answered_at: words.contains(&"+answered").then(|| time(NOW - 1)),
                 fails_after_ms: None,
             })
@@ -93,6 +94,9 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             .iter()
             .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
         master_lacks_vips: words.contains(&"+other_vips"),
+        master_not_in_peers: words.contains(&"+not_in_peers"),
+        outranks_master: words.contains(&"+outranks"),
+        foreign_vips: Vec::from_iter(words.contains(&"+foreign_vip").then(|| [192, 0, 2, 101].into())),
         rejects_master: words.contains(&"+rejects"),
         no_master: words.contains(&"+silence"),
         second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
@@ -110,6 +114,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         at: time(NOW),
         instances: instances.collect(),
         checks: Vec::new(),
+        drained_servers: None,
         settings,
     }
 }
@@ -1002,4 +1007,83 @@ fn a_node_is_isolated_only_if_it_exchanges_adverts_with_no_peer() {
     ] {
         assert_eq!(reload_peers(&cluster(states)).is_isolated, expected, "{states}");
     }
+}
+
+#[test]
+fn a_failing_client_probe_makes_a_vip_unanswered_unless_its_observer_is_at_fault() {
+    for (states, expected) in [
+        ("master, backup +from1", false),
+        ("master, backup +from1 +probe_passing", false),
+        ("master, backup +from1 +probe_failing", true),
+        ("backup +from2 +probe_failing", true),
+        ("master a +lasting, backup +from1 +probe_failing", true),
+        ("master, backup +from1 +probe_failing, backup +from1 +probe_passing", false),
+        ("master, backup +from1 +probe_failing +local", false),
+    ] {
+        assert_eq!(verdict(&cluster(states)).is_unanswered, expected, "{states}");
+    }
+}
+
+#[test]
+fn a_difference_that_predicts_a_split_brain_is_a_problem_at_once_except_in_maintenance() {
+    let node = |number: usize, peer: u8, state| {
+        let lines = format!("unicast_src_ip 192.0.2.{number}\nunicast_peer {{\n192.0.2.{peer}\n}}");
+        Some(report(number, &block(WEB, &lines), state))
+    };
+    for (peer, state, expected) in [
+        (1, "backup +from1", ""),
+        (21, "backup +from1 +not_in_peers", "warning config_drift"),
+        (21, "backup maintenance +from1 +not_in_peers", ""),
+    ] {
+        let views = views([node(1, 2, "master"), node(2, peer, state)]);
+        assert_eq!(problems(&verdict(&views)), expected, "{state}");
+        assert_eq!(
+            findings(&views).iter().filter(|one| one.starts_with("config_drift")).count(),
+            usize::from(peer != 1)
+        );
+    }
+}
+
+#[test]
+fn a_backup_that_reports_a_missing_unicast_peer_is_refused_even_without_unicast_src_ip() {
+    let views = cluster("master, backup +from1 +not_in_peers");
+    let difference = "lb2 sends no adverts to lb1; add 192.0.2.1 to `unicast_peer` on lb2";
+    assert_eq!(problems(&verdict(&views)), "warning config_drift");
+    assert!(findings(&views).contains(&format!("config_drift! web differs: {difference}")));
+    assert!(before(&views, &[], None, false).contains(difference));
+}
+
+#[test]
+fn a_real_server_that_only_one_node_has_drained_is_a_finding_that_a_move_prints() {
+    let server = DrainedServer {
+        virtual_server: "192.0.2.100:80/tcp".to_owned(),
+        real_server: "10.0.0.5:80".to_owned(),
+    };
+    let pair = |second: Option<Vec<DrainedServer>>| {
+        let first = NodeReport {
+            drained_servers: Some(vec![server.clone()]),
+            ..report(1, &block(WEB, ""), "backup +from2")
+        };
+        views([
+            Some(first),
+            Some(NodeReport { drained_servers: second, ..report(2, &block(WEB, ""), "master") }),
+        ])
+    };
+    // Version 2.0.0 reports no drains.
+    for agreeing in [Some(vec![server.clone()]), None] {
+        assert_eq!(findings(&pair(agreeing)), [""; 0]);
+    }
+
+    let views = pair(Some(Vec::new()));
+    let text = "real server 10.0.0.5:80 of 192.0.2.100:80/tcp is drained on lb1 but not on lb2, so it gets new connections \
+                while lb2 is MASTER";
+    assert_eq!(findings(&views), [format!("config_drift! {text}")]);
+
+    let query = SwitchoverQuery::After { moved: vec!["web".to_owned()], to: None, peers: Vec::new() };
+    let SwitchoverAnswer::Progress { warnings, .. } = query.answer(&views) else { panic!("no progress") };
+    let command = "vrrpd server 192.0.2.100:80/tcp 10.0.0.5:80";
+    assert_eq!(
+        warnings,
+        [format!("Warning: {text}. Run `{command} drain` on lb2, or `{command} ready` on lb1.")]
+    );
 }

@@ -64,6 +64,8 @@ pub(super) fn assess<'a>(
         }
     }
 
+    builder.check_compatibility();
+
     let standbys = backups.iter().filter(|backup| backup.is_standby).count();
     RouterVerdict { status: builder.status, findings: builder.findings, standbys }
 }
@@ -90,6 +92,7 @@ impl<'a> VerdictBuilder<'a> {
             verification: Verification::Unverified,
             observer: None,
             last_outage: last_outage(topology.cluster(), router).map(Box::new),
+            is_unanswered: false,
             is_peer_flapping: router.members().filter(is_remote).any(|member| member.report.flapping),
             problems: Vec::new(),
         };
@@ -227,6 +230,7 @@ impl<'a> VerdictBuilder<'a> {
         } else if let Some(&FailingObserver { member, error, kind }) = observers.failing().first() {
             let label = self.cluster.label(member.node);
             self.status.observer = Some(label.to_owned());
+            self.status.is_unanswered = observers.failing().iter().any(|one| one.kind != FailureKind::Local);
             let text = format!("is held by {holder}, but the client probe from {label} fails: {error}");
             let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
             let mut remedy = probe_remedy(kind, holder, label);
@@ -250,6 +254,7 @@ impl<'a> VerdictBuilder<'a> {
         let Some(outage) = UnresolvedOutage::find(self.cluster, self.router, master) else { return };
         let label = self.cluster.label(outage.observer.node);
         self.status.verification = Verification::Failed;
+        self.status.is_unanswered = true;
         self.status.observer = Some(label.to_owned());
 
         let held = holder.map(|holder| format!("is held by {holder}, but ")).unwrap_or_default();
@@ -296,6 +301,24 @@ impl<'a> VerdictBuilder<'a> {
                 return self.add(VipVerdict::MasterFailing, finding, None);
             }
         }
+    }
+
+    /// Reports a difference that predicts a split brain, without the delay of the alert `config_drift`.
+    fn check_compatibility(&mut self) {
+        // The safe order of such an edit puts one of the nodes into maintenance.
+        let is_in_maintenance = |node: usize| {
+            let mut instances = self.router.candidates().chain(self.router.with_other_vrid());
+            instances.any(|member| member.node == node && member.report.maintenance)
+        };
+        let mut incompatibilities = self.router.incompatibilities().iter();
+        let Some(found) = incompatibilities.find(|found| !found.nodes.into_iter().any(is_in_maintenance))
+        else {
+            return;
+        };
+
+        let code = Code::ConfigDrift;
+        let cause = found.description.clone();
+        self.status.problems.push(VerdictProblem { code, severity: code.severity(), cause, remedy: None });
     }
 
     /// Judges a master that is known only from its adverts, which come from `address`.

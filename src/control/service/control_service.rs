@@ -15,7 +15,7 @@ use super::events::{InstanceEvent, TrapEvent, group_changed};
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
-use crate::api::{Change, ErrorBody, Node, Verdict};
+use crate::api::{Change, ErrorBody, Node, VipStatus};
 use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
 
 /// Number of state changes queued for a slow subscriber.
@@ -237,7 +237,8 @@ impl ControlService {
     }
 
     /// Returns the current [`StateCache::node`], or `None` if the VRRP process does not respond. It polls the other nodes
-    /// if their last reports show an outage, which may have ended since. Like [`Needs::Nodes`], this is not for TCP clients.
+    /// if their last reports show an outage or predict a split brain, which may have ended since. Like [`Needs::Nodes`],
+    /// this is not for TCP clients.
     pub(crate) async fn confirmed_status(
         &self,
         name: Option<&str>,
@@ -246,8 +247,8 @@ impl ControlService {
         let current =
             async || self.refresh(Needs::Health(name), max_age).await.then(|| self.cache().node(name));
         let status = current().await?;
-        let has_outage = |node: &Node| node.vips.iter().any(|vip| vip.severity == Verdict::Critical);
-        if !self.cache().nodes.is_enabled() || !status.as_ref().is_ok_and(has_outage) {
+        let is_alarming = |node: &Node| node.vips.iter().any(VipStatus::is_alarming);
+        if !self.cache().nodes.is_enabled() || !status.as_ref().is_ok_and(is_alarming) {
             return Some(status);
         }
         self.poll_nodes_briefly().await;

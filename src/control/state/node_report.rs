@@ -155,6 +155,9 @@ pub(crate) fn node_report<'a>(
             source: status.source,
             master,
             master_lacks_vips: described.vips().next().is_some() && follows_other_vips(status),
+            master_not_in_peers: status.is_master_not_in_peers,
+            outranks_master: status.master.is_some_and(|(_, priority)| priority < status.priority),
+            foreign_vips: status.foreign_vips.clone(),
             rejects_master: master.is_some() && !matches!(status.adverts, Adverts::From(..)),
             no_master: !is_master && shows_no_master(status),
             second_holder: if is_master { other_holders(status).next().map(Conflict::peer) } else { None },
@@ -189,6 +192,7 @@ pub(crate) fn node_report<'a>(
         at: Timestamp(now),
         instances: reports,
         checks: checks.map(|check| CheckReport { name: check.name, state: check.state }).collect(),
+        drained_servers: cache.virtual_servers.drained(),
         settings,
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.

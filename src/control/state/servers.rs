@@ -14,6 +14,7 @@ use crate::api::{
     Change, CheckOutcome, CheckResult, Quorum, RealServer, RealServerState, Selector, ServerOverride,
     SorryServer, Timestamp, VirtualServer, VirtualServerState, WallClock,
 };
+use crate::nodes::DrainedServer;
 
 /// The cached status of all virtual servers. The checker process reports it in pages, which take effect only
 /// when the last page has arrived.
@@ -113,6 +114,24 @@ impl ServerCache {
             };
             Some((&*status.name, reason))
         })
+    }
+
+    /// Returns the real servers that an operator has drained or given weight 0, or `None` if no virtual server is known.
+    pub(super) fn drained(&self) -> Option<Vec<DrainedServer>> {
+        if self.current.servers.is_empty() {
+            return None;
+        }
+
+        let mut drained = Vec::new();
+        for server in &self.current.servers {
+            for real in &server.reals {
+                if real.active_override.as_ref().is_some_and(|active| active.task.weight() == 0) {
+                    let virtual_server = server.status.name.clone();
+                    drained.push(DrainedServer { virtual_server, real_server: real.name.clone() });
+                }
+            }
+        }
+        Some(drained)
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {

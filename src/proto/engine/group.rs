@@ -129,9 +129,14 @@ impl SyncGroups {
         self.index_of(slot).map(|group| self.groups[group].id)
     }
 
+    /// Returns the notify scripts of the instance's group.
+    pub(super) fn scripts(&self, slot: Slot) -> Option<&NotifyScripts> {
+        self.index_of(slot).map(|group| &*self.groups[group].scripts)
+    }
+
     /// Whether the instance is in a group that has notify scripts.
     pub(super) fn has_scripts(&self, slot: Slot) -> bool {
-        self.index_of(slot).is_some_and(|group| self.groups[group].scripts.has_any_except_drain())
+        self.scripts(slot).is_some_and(NotifyScripts::has_any_except_drain)
     }
 
     /// Returns the slots of the members of the group `name`, if there is such a group.

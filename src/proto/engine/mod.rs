@@ -49,9 +49,9 @@ pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
 pub use causes::MAX_CAUSE_LEN;
 pub use commands::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,
-    OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
-    YieldConditions,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, IncompletePeer, MoveMethod,
+    OperatorAction, OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply,
+    TargetOutcome, Unmanaged, YieldConditions,
 };
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};

@@ -80,6 +80,10 @@ pub struct InstanceStatus {
     pub is_master_unheard: bool,
     /// The master that polls show meanwhile. The instance then stays out of the election.
     pub reported_master: Option<IpAddr>,
+    /// Whether `unicast_peer` does not list `master`.
+    pub is_master_not_in_peers: bool,
+    /// The VIPs of `master` that the instance did not have when the last advert arrived.
+    pub foreign_vips: Vec<IpAddr>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service that the instance is waiting for, because it is still starting or stopping.
@@ -157,6 +161,8 @@ impl InstanceStatus {
             admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),
             is_master_unheard: false,
             reported_master: election.conditions().reported_master,
+            is_master_not_in_peers: false,
+            foreign_vips: instance.foreign_vips().to_vec(),
             conflicts: instance.conflicts().collect(),
             pending: None,
             awaited_master: awaited_master.map(|peer| peer.address),

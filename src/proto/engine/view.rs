@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::{Model, OmittedScript};
-use vrrpd_model::units::{IfIndex, IfName, Instant};
+use vrrpd_model::config::{Model, OmittedScript, Transport};
+use vrrpd_model::units::{IfIndex, IfName, Instant, is_link_local};
 
 use super::action::ScriptId;
 use super::assess::{Contribution, contributions};
@@ -229,6 +229,26 @@ impl<'a> EngineView<'a> {
         (first..self.instances.len()).map(Slot::new).take(limit).map(status).collect()
     }
 
+    /// Returns the master that a unicast backup follows, but to which it would send no adverts.
+    pub(super) fn master_not_in_peers(self, slot: Slot) -> Option<IpAddr> {
+        let instance = &self.instances[slot];
+        let Transport::Unicast(unicast) = &instance.settings().transport else { return None };
+        let master = instance.election().backup().active_master()?.address;
+
+        // An IPv6 master without `unicast_src_ip` sends from its link-local address, whichever address its peers list.
+        let may_be_master = |peer: IpAddr| peer == master || is_link_local(master) && !is_link_local(peer);
+        if unicast.peers.iter().any(|peer| may_be_master(peer.address)) {
+            return None;
+        }
+
+        let allowed = self.model.allowed_lints.get("peers-one-sided");
+        if allowed.is_some_and(|names| names.contains(&instance.settings().name)) {
+            None
+        } else {
+            Some(master)
+        }
+    }
+
     fn basic_status(self, slot: Slot) -> InstanceStatus {
         let id = self.instances.id(slot);
         let status = InstanceStatus::of(
@@ -241,6 +261,7 @@ impl<'a> EngineView<'a> {
         let drain_warning = self.drains.warning(id).map(Box::new);
         InstanceStatus {
             is_master_unheard: self.operator.admin().unheard().contains(id),
+            is_master_not_in_peers: self.master_not_in_peers(slot).is_some(),
             penalties,
             drain,
             drain_warning,

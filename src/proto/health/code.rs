@@ -81,6 +81,8 @@ pub enum Code {
     Flapping,
     MoveFailed,
     FailoverSuspended,
+    MasterNotInPeers,
+    BriefTakeover,
 }
 
 /// The fixed properties of a [`Code`].
@@ -149,6 +151,21 @@ impl Code {
                 "No adverts for a member of a sync group",
                 "If the instance is new, add it on the MASTER too. Otherwise check this node's link and switch port, \
                  and run `vrrpd doctor`.",
+            ),
+            Self::MasterNotInPeers => (
+                "master_not_in_peers",
+                Warning,
+                "MASTER missing from unicast_peer",
+                "Add the MASTER's address to `unicast_peer` on this node, and run `vrrpd reload`. If the MASTER is listed \
+                 under another of its addresses, add the comment `# vrrpd: allow peers-one-sided` to the instance instead.",
+            ),
+            Self::BriefTakeover => (
+                "brief_takeover",
+                Warning,
+                "Cloud address may be on another node",
+                "If a notify script moves the VIP through a cloud API, run it on this node now. To automate that, set \
+                 `notify_master_rx_lower_pri` to such a script, and add `higher_prio_send_advert`, on all nodes. The \
+                 warning ends after 15 minutes.",
             ),
             Self::VipBlocked => (
                 "vip_blocked",

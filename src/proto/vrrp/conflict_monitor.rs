@@ -26,6 +26,8 @@ pub(super) struct ConflictMonitor {
     shared_vip: Option<IpAddr>,
     /// The instance's advertised VIPs that the last valid advert has left out.
     unlisted_vips: Box<[IpAddr]>,
+    /// The VIPs of the last valid advert that the instance did not advertise at that time.
+    foreign_vips: Box<[IpAddr]>,
 }
 
 impl ConflictMonitor {
@@ -44,18 +46,27 @@ impl ConflictMonitor {
         self.shared_vip.filter(|_| self.has_seen_other_vips(now))
     }
 
-    pub(super) fn is_unlisted(&self, vip: IpAddr) -> bool {
-        self.unlisted_vips.contains(&vip)
+    pub(super) fn unlisted_vips(&self) -> &[IpAddr] {
+        &self.unlisted_vips
+    }
+
+    pub(super) fn foreign_vips(&self) -> &[IpAddr] {
+        &self.foreign_vips
     }
 
     /// Records the VIPs of a valid advert.
     pub(super) fn record_listing(&mut self, settings: &VrrpInstance, listing: Listing<'_>) {
         // The lists are usually equal, which avoids the quadratic search.
-        self.unlisted_vips = if listing.iter().eq(own_addresses(settings)) {
-            Box::default()
-        } else {
-            own_addresses(settings).filter(|own| listing.iter().all(|theirs| theirs != *own)).collect()
-        };
+        if listing.iter().eq(own_addresses(settings)) {
+            self.unlisted_vips = Box::default();
+            self.foreign_vips = Box::default();
+            return;
+        }
+
+        self.unlisted_vips =
+            own_addresses(settings).filter(|own| listing.iter().all(|theirs| theirs != *own)).collect();
+        self.foreign_vips =
+            listing.iter().filter(|theirs| own_addresses(settings).all(|own| own != *theirs)).collect();
     }
 
     /// Ends the conflicts that have expired.

@@ -470,7 +470,9 @@ impl Election {
             self.contest().log_two_owners(peer);
         }
 
-        if self.conditions.admin_state == AdminState::Yielding && self.switchover_role.refuses(priority) {
+        if self.conditions.admin_state == AdminState::Yielding
+            && self.switchover_role.refuses(&self.settings, advert)
+        {
             // The switchover restores the priority and calls `reclaim` in the same event.
             self.switchover_role = SwitchoverRole::Refused(from, priority);
             return;
@@ -1016,7 +1018,7 @@ impl Election {
     ) {
         if let WirePriority::Is(priority) = advert.priority
             && handover.successor().is_none()
-            && self.switchover_role.refuses(priority)
+            && self.switchover_role.refuses(&self.settings, advert)
         {
             self.switchover_role = SwitchoverRole::Refused(from, priority);
             return;

@@ -15,6 +15,7 @@ use super::advert_watch::Adverts;
 use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::ReplayState;
+use super::brief_takeover::{BriefTakeover, BriefTakeovers};
 use super::claims::Claims;
 use super::conditions::InstanceConditions;
 use super::conflict::Conflict;
@@ -46,6 +47,7 @@ pub struct Instance {
     bursts: Bursts,
     claims: Claims,
     monitor: ConflictMonitor,
+    brief_takeovers: BriefTakeovers,
     notifier: Notifier,
     log_limiter: PacketLogLimiter,
     is_from_reload: bool,
@@ -69,6 +71,7 @@ impl Instance {
             bursts: Bursts::default(),
             claims: Claims::default(),
             monitor: ConflictMonitor::default(),
+            brief_takeovers: BriefTakeovers::default(),
             notifier: Notifier::default(),
             log_limiter: PacketLogLimiter::default(),
             is_from_reload: false,
@@ -183,9 +186,19 @@ impl Instance {
         matches!(self.adverts(now), Adverts::From(master, _) if master == sender)
     }
 
-    /// Whether the last valid advert has left out `vip`, which this instance advertises.
-    pub fn is_unlisted(&self, vip: IpAddr) -> bool {
-        self.monitor.is_unlisted(vip)
+    /// Returns the VIPs that this instance advertises, and that the last valid advert has left out.
+    pub fn unlisted_vips(&self) -> &[IpAddr] {
+        self.monitor.unlisted_vips()
+    }
+
+    /// Returns the VIPs of the last valid advert that this instance did not advertise when that advert arrived.
+    pub(crate) fn foreign_vips(&self) -> &[IpAddr] {
+        self.monitor.foreign_vips()
+    }
+
+    /// Returns the last time that another node was MASTER beside this one, unless a notify script has run here since.
+    pub(crate) fn brief_takeover(&self) -> Option<&BriefTakeover> {
+        self.brief_takeovers.last()
     }
 
     /// Records that a reload has created the instance, so that its peers may still have other settings.
@@ -298,16 +311,31 @@ impl Instance {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut ElectionCalls, &mut Election, &mut dyn Effects) -> T,
     ) -> T {
-        let Self { election, calls, codec, bursts, claims, monitor, notifier, log_limiter, .. } = self;
+        let Self {
+            election,
+            calls,
+            codec,
+            bursts,
+            claims,
+            monitor,
+            brief_takeovers,
+            notifier,
+            log_limiter,
+            ..
+        } = self;
         let was_handing_over = election.is_handing_over();
         let advertising_since = election.advertising_since();
+        let notified = notifier.notified_state();
 
         let result = act(
             calls,
             election,
-            &mut Parts { now, codec, bursts, claims, monitor, notifier, log_limiter, out },
+            &mut Parts { now, codec, bursts, claims, monitor, brief_takeovers, notifier, log_limiter, out },
         );
 
+        if notifier.notified_state() != notified {
+            brief_takeovers.record_script(now, election.settings());
+        }
         if was_handing_over && !election.is_handing_over() {
             out.push(Action::StopDroppingRefusals);
         }
@@ -496,6 +524,10 @@ impl Instance {
         if advert.priority == WirePriority::Release {
             self.monitor.end_split_brain_with(from, cx);
         }
+        // This precedes the election, which may run a script that makes the record obsolete.
+        if self.notifier.notified_state() == State::Master {
+            self.brief_takeovers.record_advert(now, self.election.settings(), from);
+        }
         let is_accepted =
             self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
         if is_accepted && is_consistent && has_our_addresses && self.codec.authenticator().is_stateless() {
@@ -557,6 +589,12 @@ impl Instance {
             }
             return;
         }
+        if matches!(seen.evidence, Evidence::Release | Evidence::Handover)
+            && self.notifier.notified_state() == State::Master
+        {
+            self.brief_takeovers.record_yield(now, self.election.settings(), seen.claim.mac);
+        }
+
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.claims.receive(interface, seen, &self.bursts, &mut self.monitor, cx);
     }
@@ -638,6 +676,7 @@ struct Parts<'a> {
     bursts: &'a mut Bursts,
     claims: &'a mut Claims,
     monitor: &'a mut ConflictMonitor,
+    brief_takeovers: &'a mut BriefTakeovers,
     notifier: &'a mut Notifier,
     log_limiter: &'a mut PacketLogLimiter,
     out: &'a mut Vec<Action>,
@@ -718,6 +757,9 @@ impl Effects for Parts<'_> {
                 self.bursts.answer_lower_priority(cx);
                 if is_answered {
                     cx.out.push(notice(election, NoticeKind::LowerPriorityAdvert));
+                }
+                if is_answered && settings.notify.master_rx_lower_pri.is_some() {
+                    self.brief_takeovers.record_script(now, settings);
                 }
             }
         }

@@ -2,10 +2,13 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::Priority;
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::{Priority, WirePriority};
 
+use super::advert_codec::own_addresses;
 use super::reason::Reason;
 use super::state::Peer;
+use crate::packet::ReceivedAdvert;
 
 /// What an instance does for an operator command that moves its VIPs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,6 +23,8 @@ pub enum SwitchoverRole {
         is_release: bool,
         /// The instance does not yield to a peer with one of these priorities.
         refuses: DegradedPriorities,
+        /// The instance does not yield to a peer below this priority whose advert lacks one of the VIPs.
+        needs_all_vips_below: Option<Priority>,
     },
     /// The instance stayed MASTER when the peer with this address and priority tried to take over.
     Refused(IpAddr, Priority),
@@ -66,9 +71,14 @@ impl SwitchoverRole {
         }
     }
 
-    /// Whether the VIPs are moving, and a peer with `priority` must not get them.
-    pub(super) fn refuses(self, priority: Priority) -> bool {
-        matches!(self, Self::Leaving { refuses, .. } if refuses.contains(priority))
+    /// Whether the VIPs are moving, and the sender of `advert` must not get them.
+    pub(super) fn refuses(self, settings: &VrrpInstance, advert: &ReceivedAdvert<'_>) -> bool {
+        let Self::Leaving { refuses, needs_all_vips_below, .. } = self else { return false };
+        let WirePriority::Is(priority) = advert.priority else { return false };
+
+        let needs_all_vips = needs_all_vips_below.is_some_and(|limit| priority < limit);
+        let is_listed = |vip| advert.listing.iter().any(|listed| listed == vip);
+        refuses.contains(priority) || needs_all_vips && !own_addresses(settings).all(is_listed)
     }
 
     /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.

@@ -542,3 +542,101 @@ fn selects_role_is_suggested_only_on_a_backup_whose_check_has_never_passed() {
     lan.run_for(DETECTION);
     assert_eq!([0, 1].map(|host| suggests_role(&lan, host)), [false, true]);
 }
+
+#[test]
+fn a_healthy_object_that_is_tracked_with_reverse_needs_no_repair() {
+    let mut lan = pair(CHECK, "");
+    lan.reload(0, plain(200, CHECK, "track_script {\n haproxy weight 10 reverse\n}")).unwrap();
+    let problem = assert_reports(&mut lan, 0, "warning check_failed haproxy");
+    assert!(problem.special_remedy().unwrap().starts_with("With `reverse`"), "{problem:?}");
+}
+
+/// Returns the unicast node with the address 192.0.2.`own`.
+fn unicast(priority: u8, own: u8, peer: u8, lines: &str) -> Model {
+    plain(
+        priority,
+        "",
+        &format!("unicast_src_ip 192.0.2.{own}\nunicast_peer {{\n 192.0.2.{peer}\n}}\n{lines}"),
+    )
+}
+
+#[test]
+fn a_backup_whose_unicast_peer_lacks_its_master_is_a_problem_unless_a_comment_allows_it() {
+    let mut lan = started([unicast(200, 1, 2, ""), unicast(100, 2, 1, "")], 1);
+    lan.reload(1, unicast(100, 2, 21, "")).unwrap();
+    lan.run_for(DETECTION);
+    let found = problems(&lan, 1);
+    assert_eq!(names(&found), ["warning master_not_in_peers VI"]);
+    assert!(
+        found[0].cause().starts_with("`unicast_peer` of VI does not list the MASTER 192.0.2.1"),
+        "{found:?}"
+    );
+
+    let mut allowing = unicast(100, 2, 21, "");
+    allowing.allowed_lints.insert("peers-one-sided".to_owned(), ["VI".to_owned()].into());
+    lan.reload(1, allowing).unwrap();
+    assert_clears(&mut lan, secs(5));
+}
+
+#[test]
+fn an_ipv6_master_that_sends_from_its_link_local_address_counts_as_listed() {
+    let node = |priority, own, peer| {
+        let lines = format!("version 3\nunicast_src_ip fe80::{own}\nunicast_peer {{\n {peer}\n}}");
+        model(&instance("VI", 51, "eth0", priority, &lines).replace("192.0.2.51/24", "2001:db8::51/64"))
+    };
+    let lan = started([node(200, 1, "fe80::2"), node(100, 2, "2001:db8::1")], 1);
+    let backup = lan.hosts()[1].engine().unwrap().instances().next().unwrap();
+    assert!(backup.election().master().unwrap().address.to_string().starts_with("fe80:"));
+}
+
+/// Makes the backup miss the adverts for 5 s, and returns the master's problems 10 s later.
+fn after_brief_takeover(lan: &mut Lan<History>) -> Vec<Problem> {
+    lan.network.firewalls.push(1);
+    lan.run_for(secs(5));
+    lan.network.firewalls.clear();
+    lan.run_for(DETECTION);
+    problems(lan, 0)
+}
+
+#[test]
+fn a_unicast_master_with_a_notify_script_reports_a_brief_takeover_for_15_minutes() {
+    for script in ["notify_master /bin/true", "notify /bin/true"] {
+        let mut lan = started([unicast(200, 1, 2, script), unicast(100, 2, 1, script)], 1);
+        lan.network.drops_announcements = true;
+        for _ in 0..2 {
+            let found = after_brief_takeover(&mut lan);
+            assert_eq!(names(&found), ["warning brief_takeover VI"], "{script}");
+            assert!(found[0].cause().starts_with("192.0.2.2 was also MASTER of VI"), "{found:?}");
+            assert_eq!(problems(&lan, 1), []);
+
+            lan.run_for(secs(14 * 60));
+            assert_eq!(problems(&lan, 0), found);
+            assert_clears(&mut lan, secs(60));
+        }
+    }
+}
+
+#[test]
+fn a_brief_takeover_is_no_problem_with_the_remedy_or_without_a_cloud_setup() {
+    let remedy = "notify_master /bin/true\nnotify_master_rx_lower_pri /bin/true\nhigher_prio_send_advert";
+    for models in [
+        [unicast(200, 1, 2, remedy), unicast(100, 2, 1, remedy)],
+        [unicast(200, 1, 2, ""), unicast(100, 2, 1, "")],
+        [200, 100].map(|priority| plain(priority, "", "notify_master /bin/true")),
+    ] {
+        assert_eq!(after_brief_takeover(&mut started(models, 1)), []);
+    }
+}
+
+#[test]
+fn a_failover_and_a_failback_are_no_brief_takeover() {
+    for lines in ["", "higher_prio_send_advert", "fast_handover", "fast_handover\ndrain_connections 10"] {
+        let lines = format!("notify_master /bin/true\n{lines}");
+        let mut lan = started([unicast(200, 1, 2, &lines), unicast(100, 2, 1, &lines)], 1);
+        lan.stop(0).unwrap();
+        assert_stays_healthy(&mut lan, secs(30), &lines);
+        lan.start(0).unwrap();
+        assert_stays_healthy(&mut lan, secs(30), &lines);
+        assert_eq!(lan.holders(address(51))[0].host, 0);
+    }
+}

@@ -237,3 +237,26 @@ fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     let answer = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&views);
     assert!(format!("{answer:?}").contains("lb3 is MASTER, but this node rejects"), "{answer:?}");
 }
+
+#[test]
+fn without_a_report_the_adverts_show_whether_this_node_may_preempt() {
+    for (state, lines, expected) in [
+        ("+outranks", "", "Unverified"),
+        ("+outranks +foreign_vip", "", "the configuration of this node lacks 192.0.2.101"),
+        (
+            "+outranks +not_in_peers",
+            "",
+            "192.0.2.2 would stay MASTER too, because this node's `unicast_peer`",
+        ),
+        ("+foreign_vip +not_in_peers", "", "Unverified"),
+        ("+outranks +foreign_vip", "state BACKUP\nnopreempt", "Unverified"),
+        // A reload has added the VIP since the last advert.
+        ("+outranks +foreign_vip", "virtual_ipaddress_excluded {\n192.0.2.101\n}", "Unverified"),
+    ] {
+        let own = report(1, &block(WEB, lines), &format!("backup maintenance +from2 {state}"));
+        let answer =
+            SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: false }.answer(&views([Some(own)]));
+        let text = if let SwitchoverAnswer::Refused(text) = answer { text } else { format!("{answer:?}") };
+        assert!(text.contains(expected), "{state}: {text}");
+    }
+}

@@ -247,11 +247,18 @@ pub enum TargetOutcome {
         /// Whether this node has the VIPs and all services again.
         is_back: bool,
     },
+    /// The command has failed, because the peer that took over lacks a VIP.
+    PeerLacksVips {
+        peer: IncompletePeer,
+        /// Whether this node has the VIPs and all services again.
+        is_back: bool,
+    },
     /// `switchover --back` found no switchover to undo. The name is empty for `--all`.
     NothingToUndo {
         is_master: bool,
     },
-    /// The adverts of the new master list other VIPs. This warning precedes the switchover's final outcome.
+    /// The adverts of the new master list other VIPs, which did not stop the command. This warning precedes the
+    /// switchover's final outcome.
     OtherVips,
     /// [`OperatorAction::Undo`] has changed nothing, because a later command concerns one of the instances. The name is
     /// empty.
@@ -278,6 +285,15 @@ pub struct DegradedPeer {
     pub priority: Priority,
     /// The priority that this node would have if all its weighted checks failed.
     pub floor: u8,
+}
+
+/// A peer that does not advertise all VIPs of this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IncompletePeer {
+    pub address: IpAddr,
+    pub priority: Priority,
+    /// The VIPs that would be on no node.
+    pub missing: Vec<IpAddr>,
 }
 
 /// Why a switchover or maintenance command was undone.

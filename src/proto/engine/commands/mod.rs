@@ -17,6 +17,7 @@ mod switchover;
 mod undo_log;
 mod unheard;
 mod view;
+mod vip_check;
 mod weights;
 mod yielding;
 
@@ -25,8 +26,9 @@ pub(super) use commands::Commands;
 pub(super) use holds::Holds;
 pub(super) use message::Clock;
 pub use message::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,
-    OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, IncompletePeer, MoveMethod,
+    OperatorAction, OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply,
+    TargetOutcome, Unmanaged,
 };
 pub(super) use services::ServiceCommands;
 pub(super) use view::{CommandEffect, CommandView};

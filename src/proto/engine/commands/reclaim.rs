@@ -1,10 +1,11 @@
-//! Takes the VIPs back after a handover to a peer whose checks are probably failing, or that answers no client.
+//! Takes the VIPs back after a handover to a peer whose checks are probably failing, that lacks a VIP, or that answers
+//! no client.
 
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-use super::message::{AdminOverride, DegradedPeer, TargetOutcome};
+use super::message::{AdminOverride, DegradedPeer, IncompletePeer, TargetOutcome};
 use super::view::{CommandEffect, Unit};
 use crate::vrrp::SwitchoverRole;
 
@@ -16,11 +17,19 @@ const OVERRULING_SETTLE_TIME: Duration = Duration::from_secs(1);
 /// The last stage of a switchover that is being undone.
 #[derive(Debug)]
 pub(super) struct Reclaim {
-    /// Set if the peer's priority is the reason.
-    degraded: Option<DegradedPeer>,
+    cause: ReclaimCause,
     phase: Phase,
     /// When the current phase ends.
     until: Instant,
+}
+
+/// Why the VIPs are taken back.
+#[derive(Debug)]
+pub(super) enum ReclaimCause {
+    /// The supervisor undoes a move.
+    Undo,
+    Degraded(DegradedPeer),
+    Incomplete(IncompletePeer),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,20 +41,31 @@ enum Phase {
 }
 
 impl Reclaim {
-    /// Begins to take the VIPs back from a peer.
+    /// Begins to take the VIPs back from a peer. With `overrules`, that succeeds even if this node does not outrank it.
     pub(super) fn begin(
         now: Instant,
-        degraded: Option<DegradedPeer>,
+        cause: ReclaimCause,
+        overrules: bool,
         unit: Unit<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
-        let overrules = unit.admin_override().is_automatic_hold() && !unit.outranks_master();
         out.push(unit.set_state(AdminOverride::default()));
         out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
         out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
 
         let settle_time = if overrules { OVERRULING_SETTLE_TIME } else { SETTLE_TIME };
-        Self { degraded, phase: Phase::Settling, until: now + settle_time }
+        Self { cause, phase: Phase::Settling, until: now + settle_time }
+    }
+
+    /// Ends the command without an attempt to take the VIPs back, because the peer would preempt this node again.
+    pub(super) fn futile(
+        now: Instant,
+        cause: ReclaimCause,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) -> Self {
+        out.push(unit.set_state(AdminOverride::default()));
+        Self { cause, phase: Phase::Starting, until: now }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -64,10 +84,11 @@ impl Reclaim {
         }
         let is_back = unit.is_fully_up();
         let has_failed = if unit.is_master() { takeovers.is_start_stalled() } else { !unit.needs_lease() };
-        (is_back || has_failed || now >= self.until).then(|| match self.degraded {
-            Some(peer) => TargetOutcome::PeerDegraded { peer, is_back },
-            None if is_back => TargetOutcome::IsMaster,
-            None => unit.stays_backup(now),
+        (is_back || has_failed || now >= self.until).then(|| match &self.cause {
+            ReclaimCause::Degraded(peer) => TargetOutcome::PeerDegraded { peer: *peer, is_back },
+            ReclaimCause::Incomplete(peer) => TargetOutcome::PeerLacksVips { peer: peer.clone(), is_back },
+            ReclaimCause::Undo if is_back => TargetOutcome::IsMaster,
+            ReclaimCause::Undo => unit.stays_backup(now),
         })
     }
 }

@@ -4,15 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::units::{IfIndex, Instant, Priority};
 
 use super::message::{
-    Abort, AdminOverride, DegradedPeer, MoveMethod, OperatorAction, OperatorCommand, TargetOutcome,
+    Abort, AdminOverride, DegradedPeer, IncompletePeer, MoveMethod, OperatorAction, OperatorCommand,
+    TargetOutcome,
 };
-use super::reclaim::Reclaim;
+use super::reclaim::{Reclaim, ReclaimCause};
 use super::service_move::ServiceMove;
 use super::unheard::REPORT_VALIDITY;
 use super::view::{CommandEffect, CommandView, Unit};
+use super::vip_check::VipCheck;
 use super::weights::degraded_priorities;
 use super::yielding::YieldConditions;
 use crate::engine::instances::Instances;
@@ -30,9 +32,9 @@ const POLL_TIME: Duration = Duration::from_secs(1);
 pub(super) struct SwitchoverOptions {
     /// `--release`: remove the VIPs before a peer has become MASTER.
     pub(super) release: bool,
-    /// `--force`: proceed even if a service fails to stop or is unmanaged, or the peer's checks seem to be failing.
+    /// `--force`: proceed even if a service fails to stop or is unmanaged, or the peer seems to be unfit.
     pub(super) force: bool,
-    /// The next master has reported that its checks are no worse than those of this node.
+    /// The next master has reported that its checks are no worse than those of this node, and that it has the VIPs.
     pub(super) is_verified: bool,
     /// Clients get no answer from this node, so it sends priority 0 instead of waiting to be preempted.
     pub(super) is_urgent: bool,
@@ -63,6 +65,8 @@ pub(in crate::engine) struct Switchover {
     is_final: bool,
     /// The evidence of a second master when the command began. Releasing the VIPs clears it from the instance.
     split_brain: Option<Conflict>,
+    /// Set while the successor has yet to show that it has all VIPs.
+    vip_check: Option<VipCheck>,
     /// Whether an instance that is being switched over may have changed state since the last check of its progress.
     is_touched: bool,
     /// The results of the operator's command for its other targets, by instance or sync group name.
@@ -103,6 +107,7 @@ impl Switchover {
             final_state: command.with(AdminState::Ordinary),
             is_final: false,
             split_brain: unit.split_brain(),
+            vip_check: None,
             is_touched: true,
             outcomes: Vec::new(),
         }
@@ -143,14 +148,20 @@ impl Switchover {
             _ => MovePurpose::Switchover,
         };
         info!("({}) handing the VIPs over to another node", self.name);
+        let trusts_peer = force || is_verified;
+        self.vip_check = (!trusts_peer).then(|| VipCheck::new(unit));
+        // The peer runs `notify_master` even if it is refused, so such a script must then run here again.
+        let may_stay_master = !trusts_peer && !unit.may_move_cloud_address();
         out.extend(unit.set_switchover_role(|instance| {
+            let priority = instance.election().priority();
             let degraded = degraded_priorities(instance.settings());
             // A node that is degraded itself, such as after a service failure, could not keep the VIPs from that peer.
-            let accepts_any = force || is_verified || !degraded.is_below(instance.election().priority());
+            let accepts_any = trusts_peer || !degraded.is_below(priority);
             SwitchoverRole::Leaving {
                 purpose,
                 is_release: release,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
+                needs_all_vips_below: (may_stay_master && unit.needs_all_vips(instance)).then_some(priority),
             }
         }));
         let conditions = YieldConditions {
@@ -194,7 +205,8 @@ impl Switchover {
 
     /// Begins to undo a move to a peer, by taking the VIPs back at once.
     pub(super) fn reclaim(mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Self {
-        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, None, unit, out));
+        let overrules = unit.admin_override().is_automatic_hold() && !unit.outranks_master();
+        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, ReclaimCause::Undo, overrules, unit, out));
         self
     }
 
@@ -225,6 +237,9 @@ impl Switchover {
     }
 
     pub(super) fn deadline(&self) -> Instant {
+        if let Some(deadline) = self.vip_deadline() {
+            return deadline;
+        }
         match &self.stage {
             Stage::Services(services) => services.deadline(),
             Stage::Reclaiming(reclaim) => reclaim.deadline(),
@@ -232,6 +247,10 @@ impl Switchover {
                 self.until
             }
         }
+    }
+
+    fn vip_deadline(&self) -> Option<Instant> {
+        self.vip_check.as_ref()?.deadline()
     }
 
     pub(super) fn has_services(&self) -> bool {
@@ -319,9 +338,17 @@ impl Switchover {
     pub(crate) fn next_stage(&mut self, now: Instant, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
         let slots = self.slots(view.instances);
         let unit = Unit::new(view, &slots);
-        if let Some(peer) = unit.degraded_peer() {
-            return self.refuse(now, peer, unit, out);
+        // This comes first, because the role `Refused` does not tell why the peer was refused.
+        if let Some(check) = &mut self.vip_check
+            && let Some(peer) = check.examine(now, unit)
+        {
+            let own_priority = check.own_priority();
+            return self.refuse_incomplete(now, peer, own_priority, unit, out);
         }
+        if let Some(peer) = unit.degraded_peer() {
+            return self.refuse_degraded(now, peer, unit, out);
+        }
+
         match self.stage {
             Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
                 self.stage = Stage::Released;
@@ -348,15 +375,50 @@ impl Switchover {
     }
 
     /// Undoes the handover to a peer whose checks are probably failing.
-    fn refuse(&mut self, now: Instant, peer: DegradedPeer, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
+    fn refuse_degraded(
+        &mut self,
+        now: Instant,
+        peer: DegradedPeer,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) {
         warn!(
             "({}) handover aborted: {} has priority {}, so its checks are probably failing; taking the VIP back",
             self.name, peer.address, peer.priority
         );
+        let reclaim = Reclaim::begin(now, ReclaimCause::Degraded(peer), false, unit, out);
+        self.abort(reclaim, out);
+    }
+
+    /// Undoes the handover to a peer that lacks a VIP. `own_priority` is this node's before the switchover.
+    fn refuse_incomplete(
+        &mut self,
+        now: Instant,
+        peer: IncompletePeer,
+        own_priority: Priority,
+        unit: Unit<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) {
+        warn!("({}) handover aborted: {} does not advertise all VIPs of this node", self.name, peer.address);
+        // A peer that has preempted this node, and outranks it, was BACKUP only because of a switchover hold.
+        let is_futile = matches!(self.stage, Stage::Yielding) && peer.priority > own_priority;
+        let overrules = peer.priority >= own_priority;
+
+        let cause = ReclaimCause::Incomplete(peer);
+        let reclaim = if is_futile {
+            Reclaim::futile(now, cause, unit, out)
+        } else {
+            Reclaim::begin(now, cause, overrules, unit, out)
+        };
+        self.abort(reclaim, out);
+    }
+
+    fn abort(&mut self, reclaim: Reclaim, out: &mut Vec<CommandEffect>) {
         if self.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }
-        self.stage = Stage::Reclaiming(Reclaim::begin(now, Some(peer), unit, out));
+        self.vip_check = None;
+        self.stage = Stage::Reclaiming(reclaim);
     }
 
     /// Advances the switchover, and returns its outcome when it is over.
@@ -373,6 +435,9 @@ impl Switchover {
         let unit = Unit::new(view, &slots);
         if let Stage::Reclaiming(reclaim) = &mut self.stage {
             return reclaim.advance(now, unit);
+        }
+        if self.vip_deadline().is_some() {
+            return None;
         }
         if let Stage::Services(services) = &mut self.stage {
             let has_released = services.awaits_peer();

@@ -13,6 +13,7 @@ use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{
     AdminState, Adverts, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole, fast_handover,
+    may_move_cloud_address,
 };
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
@@ -157,6 +158,25 @@ impl<'a> Unit<'a> {
             };
             Some(DegradedPeer { address, priority, floor: degraded_priorities(instance.settings()).floor() })
         })
+    }
+
+    /// Whether a successor must have all VIPs of `instance`, because no `# vrrpd: allow` comment permits a difference.
+    pub(super) fn needs_all_vips(self, instance: &Instance) -> bool {
+        let allowed = self.view.model.allowed_lints.get("addresses-differ");
+        !allowed.is_some_and(|names| names.contains(&instance.settings().name))
+    }
+
+    /// Whether a `# vrrpd: allow` comment permits other nodes to lack members of a sync group.
+    pub(super) fn allows_other_groups(self) -> bool {
+        self.view.model.allowed_lints.contains_key("groups-differ")
+    }
+
+    /// Whether a notify script may move a cloud address to whichever node has last entered MASTER.
+    pub(super) fn may_move_cloud_address(self) -> bool {
+        let CommandView { instances, groups, .. } = self.view;
+        self.slots
+            .iter()
+            .any(|slot| may_move_cloud_address(instances[*slot].settings(), groups.scripts(*slot)))
     }
 
     /// Whether an instance with weighted checks has not received its new master's priority yet.

@@ -7,6 +7,7 @@ mod page;
 mod services;
 mod stray_vips;
 mod tracked;
+mod unicast;
 
 pub use blocked_vips::blocked_vips;
 pub use default_routes::{DefaultRoute, DefaultRoutes};

@@ -6,9 +6,9 @@ use vrrpd_model::config::Preemption;
 use vrrpd_model::text::{Redacted, name_argument};
 use vrrpd_model::units::Instant;
 
-use super::mismatch;
 use super::services::{ServiceView, unmonitored};
 use super::tracked::TrackedView;
+use super::{mismatch, unicast};
 use crate::engine::assess::lacks_unicast_source;
 use crate::engine::commands::CommandInfo;
 use crate::engine::impairments::Impairment;
@@ -49,6 +49,8 @@ impl ProblemView<'_> {
                     self.add_conflicts(slot, &mut problems);
                     problems.extend(self.rejected_vips(slot));
                     problems.extend(self.foreign_source(slot));
+                    problems.extend(unicast::missing_peer(self.engine, slot));
+                    problems.extend(unicast::brief_takeover(self.now, self.engine, slot));
                 }
                 problems.extend(self.admin_state(slot));
             } else if cursor < checks {
@@ -256,6 +258,7 @@ impl ProblemView<'_> {
             }
             self.add_impairments(*slot, &mut problems);
             self.add_conflicts(*slot, &mut problems);
+            problems.extend(unicast::missing_peer(self.engine, *slot));
         }
         merge(problems)
     }

@@ -1,5 +1,5 @@
-//! `switchover` and `maintenance` for instances with weighted checks: a peer whose checks are failing is refused, and
-//! the hold ends when the new master's checks fail.
+//! `switchover` and `maintenance` refuse a peer whose weighted checks are failing, or that lacks a VIP. The hold ends
+//! when the new master's checks fail.
 
 use std::sync::Arc;
 
@@ -358,12 +358,115 @@ fn repeated_maintenance_keeps_the_reason_unless_it_gives_one() {
     }
 }
 
-#[test]
-fn a_handover_reports_that_the_new_master_has_other_vips() {
-    let plain = |priority| instance("VI", 51, "eth0", priority, "");
-    let with_second_vip = plain(150).replace("virtual_ipaddress {", "virtual_ipaddress {\n 10.0.0.7/24");
-    for (own, is_reported) in [(with_second_vip, true), (plain(150), false)] {
-        let text = Pair::new([model(&own), model(&plain(100))]).run(0, MAINTENANCE).unwrap();
-        assert_eq!(text.contains("advertises other VIPs"), is_reported, "{text}");
+/// Adds the VIP 10.0.0.7 to the last instance.
+fn with_further_vip(mut model: Model) -> Model {
+    let other = self::model(&instance("VI", 51, "eth0", 100, "").replace("192.0.2.51", "10.0.0.7"));
+    let last = Arc::make_mut(model.instances.last_mut().unwrap());
+    last.addresses.push(other.instances[0].addresses[0].clone());
+    model
+}
+
+impl Pair {
+    /// Asserts that `action` is undone because the peer lacks `vip`, and leaves no trace.
+    #[track_caller]
+    fn assert_keeps(&mut self, vip: &str, action: OperatorAction, case: &str) {
+        let text = self.run(0, action).expect_err(case);
+        let expected = format!("does not advertise {vip}, which would be on no node. The command was undone");
+        assert!(text.contains(&expected), "{case}: {text}");
+        assert_eq!((self.holders(51), self.after(60)), (vec![0], vec![0]), "{case}");
+        assert_eq!(self.0.holders(vip.parse().unwrap()).len(), 1, "{case}");
+        assert!(self.0.hosts()[0].admin_states().is_empty() && !self.0.observer.ran_twice, "{case}");
     }
+}
+
+#[test]
+fn a_handover_to_a_peer_that_lacks_a_vip_is_undone() {
+    let fast: [Layout; 2] = [
+        ("fast_handover", |priority| model(&checked(priority, -60, " fast_handover\n"))),
+        ("fast_handover, nopreempt", |priority| {
+            model(&checked(priority, -60, &format!("{NOPREEMPT} fast_handover\n")))
+        }),
+    ];
+    for (case, layout) in PREEMPTING.into_iter().chain(OTHERS).chain(fast) {
+        for action in [SWITCHOVER, MAINTENANCE, OperatorAction::SwitchOver { release: true }] {
+            let mut pair = Pair::new([with_further_vip(layout(150)), layout(100)]);
+            pair.assert_keeps("10.0.0.7", action, case);
+            pair.assert_keeps("10.0.0.7", action, case);
+
+            pair.0.reload(1, with_further_vip(layout(100))).unwrap();
+            pair.after(10);
+            pair.run(0, action).expect(case);
+            assert_eq!(pair.after(60), [1], "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_master_refuses_a_peer_that_lacks_a_vip_without_leaving_master_unless_a_script_must_run_again() {
+    let cloud = |peer| format!("notify_master /bin/true\nunicast_peer {{\n 192.0.2.{peer}\n}}\n");
+    for (lines, expected) in
+        [([String::new(), String::new()], &[][..]), ([cloud(2), cloud(1)], &["maintenance"])]
+    {
+        let first = with_further_vip(model(&instance("VI", 51, "eth0", 150, &lines[0])));
+        let mut pair = Pair::new([first, model(&instance("VI", 51, "eth0", 100, &lines[1]))]);
+        pair.assert_keeps("10.0.0.7", MAINTENANCE, &lines[0]);
+        assert_eq!(pair.0.observer.reasons, expected);
+    }
+}
+
+#[test]
+fn the_vips_return_from_a_peer_that_lacks_one_even_without_a_higher_priority() {
+    for (lines, peer_priority) in [("", 100), (NOPREEMPT, 100), (NOPREEMPT, 150)] {
+        let node = |priority| model(&instance("VI", 51, "eth0", priority, lines));
+        let mut pair = Pair::new([with_further_vip(node(100)), node(peer_priority)]);
+        pair.assert_keeps("10.0.0.7", MAINTENANCE, &format!("{lines} {peer_priority}"));
+    }
+}
+
+#[test]
+fn a_handover_that_loses_a_vip_fails_even_if_it_cannot_be_undone() {
+    let node = |priority| model(&instance("VI", 51, "eth0", priority, ""));
+    let mut pair = Pair::new([node(150), with_further_vip(node(100))]);
+    pair.run(0, SWITCHOVER).unwrap();
+    assert_eq!(pair.after(10), [1]);
+
+    let text = pair.run(1, MAINTENANCE).unwrap_err();
+    assert!(text.contains("took over, but does not advertise 10.0.0.7"), "{text}");
+    assert_eq!(pair.after(60), [0]);
+    assert!(pair.0.hosts()[1].admin_states().is_empty());
+}
+
+#[test]
+fn a_handover_to_a_peer_that_lacks_a_member_of_the_sync_group_is_undone() {
+    for lines in ["", NOPREEMPT] {
+        let mut pair = Pair::new([group(150, lines), model(&instance("VI", 51, "eth0", 100, lines))]);
+        pair.assert_keeps("192.0.2.52", MAINTENANCE, lines);
+    }
+}
+
+#[test]
+fn force_or_an_allow_comment_hands_over_to_a_peer_that_lacks_a_vip_with_a_warning() {
+    let node = |priority| model(&instance("VI", 51, "eth0", priority, ""));
+    let mut allowing = with_further_vip(node(150));
+    allowing.allowed_lints.insert("addresses-differ".to_owned(), ["VI".to_owned()].into());
+
+    let forced = OperatorAction::EnterMaintenance { release: false, force: true };
+    for (own, action, is_reported) in [
+        (with_further_vip(node(150)), forced, true),
+        (allowing, MAINTENANCE, true),
+        (node(150), MAINTENANCE, false),
+    ] {
+        let mut pair = Pair::new([own, node(100)]);
+        let text = pair.run(0, action).unwrap();
+        assert_eq!(text.contains("advertises other VIPs"), is_reported, "{text}");
+        assert_eq!(pair.after(60), [1]);
+    }
+}
+
+#[test]
+fn a_peer_with_a_further_vip_takes_over() {
+    let node = |priority| model(&instance("VI", 51, "eth0", priority, ""));
+    let mut pair = Pair::new([node(150), with_further_vip(node(100))]);
+    pair.run(0, MAINTENANCE).unwrap();
+    assert_eq!(pair.after(60), [1]);
 }

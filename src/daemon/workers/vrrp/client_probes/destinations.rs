@@ -148,7 +148,9 @@ impl Destinations {
         }
         let settings = instance.settings();
         match settings.all_addresses().position(|vip| vip.prefix.address() == route.address) {
-            Some(position) if position < settings.addresses.len() => instance.is_unlisted(route.address),
+            Some(position) if position < settings.addresses.len() => {
+                instance.unlisted_vips().contains(&route.address)
+            }
             // Adverts do not list `virtual_ipaddress_excluded`.
             Some(_) => neighbor_cache::retry_if_unanswered(route.interface, route.address),
             None => false,

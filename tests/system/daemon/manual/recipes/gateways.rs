@@ -59,7 +59,7 @@ fn a_bgp_neighbor_routes_the_vip_to_the_master() {
     wait_for_route_to(2);
     first.restart();
     let timeout = LIMIT.as_secs().to_string();
-    assert_eq!(run_command(&first, &["wait", "web", "served", "--timeout", &timeout]).0, Some(0));
+    assert_eq!(run_command(&first, &["wait", "web", "held", "--timeout", &timeout]).0, Some(0));
     assert_eq!(run_command(&second, &["switchover", "web"]).0, Some(0));
     wait_for_route_to(1);
     first.host().unplug();
