@@ -37,7 +37,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="VrrpDaemonAway", severity="warning"}', value: 1}
 
-  - name: a node without verdicts may take over
+  - name: a node with another VRID may take over
     interval: 1m
     input_series:
       - series: up{job="vrrpd", instance="a"}
@@ -46,7 +46,7 @@ tests:
         values: 1x5 stale
       - series: vrrpd_instance_state{job="vrrpd", instance="a", name="web", state="master"}
         values: 1x5 stale
-      - series: vrrpd_address_served{job="vrrpd", instance="b", address="10.0.0.100"}
+      - series: vrrpd_address_held{job="vrrpd", instance="b", address="10.0.0.100"}
         values: 0x5 1x15
     promql_expr_test:
       - expr: *firing

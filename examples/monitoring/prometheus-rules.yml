@@ -24,7 +24,7 @@ groups:
           )
 
       # A master outweighs a node whose firewall drops its adverts.
-      # The last condition covers a holder whose version of vrrpd exports no verdict.
+      # The last condition covers a holder that has the VIP under another VRID.
       - alert: VrrpNobodyServes
         expr: |
           group by (job, name, vrid, address) (
@@ -38,7 +38,7 @@ groups:
             or (
               vrrpd:vip_without_other_holder
               unless on (job, vrid, address) vrrpd_vip_verdict{verdict!="unknown"}
-              unless on (job, address) vrrpd_address_served{address!~"fe80:.*"} == 1
+              unless on (job, address) vrrpd_address_held{address!~"fe80:.*"} == 1
             )
           )
         for: 1m

@@ -131,7 +131,8 @@ fn wait(
     json: bool,
 ) -> Result<Outcome, ClientError> {
     let goal = match state {
-        "held" | "served" => format!("{name} to have a MASTER"),
+        "held" => format!("{name} to have a MASTER"),
+        "served" => format!("{name} to have a MASTER and no failing client probe"),
         "verified" => format!("a client probe of {name} to succeed"),
         "settled" => format!("{name} to settle"),
         _ => format!("{name} to become {}", state.to_ascii_uppercase()),

@@ -75,8 +75,8 @@ pub enum Query {
     /// vrrpd to start, and exits with status 3 if vrrpd does not start.
     ///
     /// The condition `held` means that this node is MASTER or receives adverts from a MASTER, even an unhealthy one.
-    /// `served` is a synonym of `held`. `verified` means that a `client_probe` succeeds, on this node or on a node in
-    /// the `nodes` line.
+    /// `served` also requires that no `client_probe` fails, unless the fault is on the node that runs the probe.
+    /// `verified` requires that a client probe succeeds. Both consider the probes of this node and of the `nodes` line.
     ///
     /// `settled` means that the condition `held` is met and all notify scripts have finished. An instance is not
     /// settled in maintenance, in FAULT, or while a switchover suspends its preemption. However, an instance can be

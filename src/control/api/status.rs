@@ -262,8 +262,11 @@ pub struct Address {
     /// The interface to which the VIP is added.
     pub interface: Option<String>,
     /// Whether this node holds the VIP.
-    #[serde(rename = "served")]
+    #[serde(default, rename = "held")]
     pub is_held: bool,
+    /// Whether this node holds the VIP, and knows of no client probe that gets no answer from it.
+    #[serde(rename = "served")]
+    pub is_served: bool,
 }
 
 /// The current effect of a tracked object on an instance's priority.

@@ -9,6 +9,8 @@ pub enum WaitCondition {
     State(InstanceState),
     /// This node is MASTER, or receives adverts from a MASTER.
     Held,
+    /// The VIPs are held, and no client probe shows that clients get no answer.
+    Served,
     /// Some node is MASTER, and this node has no maintenance, switchover or notify script in progress.
     Settled,
     /// A client probe gets an answer from the VIPs.
@@ -16,13 +18,14 @@ pub enum WaitCondition {
 }
 
 impl WaitCondition {
-    /// The names of all conditions that `vrrpd wait` accepts. `served` is a synonym of `held`.
+    /// The names of all conditions that `vrrpd wait` accepts.
     pub const NAMES: [&'static str; 7] =
         ["master", "backup", "fault", "held", "served", "settled", "verified"];
 
     pub(crate) fn from_name(name: &str) -> Option<Self> {
         match Self::NAMES.into_iter().find(|candidate| *candidate == name)? {
-            "held" | "served" => Some(Self::Held),
+            "held" => Some(Self::Held),
+            "served" => Some(Self::Served),
             "settled" => Some(Self::Settled),
             "verified" => Some(Self::Verified),
             state => Some(Self::State(state.to_owned().into())),

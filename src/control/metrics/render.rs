@@ -17,8 +17,8 @@ pub(crate) fn render(cache: &StateCache, audience: Audience, names: &[MetricName
     let instances: Vec<InstanceView<'_>> = cache.instances().collect();
     let (addresses, mut left_out) = addresses(&instances);
     if names.contains(&MetricNames::Vrrpd) {
-        vrrpd::write(&mut out, cache, &instances, &addresses);
         let verdicts = cache.vips();
+        vrrpd::write(&mut out, cache, &instances, &addresses, &verdicts);
         vips::write(&mut out, &instances, &verdicts);
         drains::write(&mut out, &instances, cache.clock());
         left_out += health::write(&mut out, &cache.health(&verdicts));

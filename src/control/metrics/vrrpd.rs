@@ -5,9 +5,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, Reason, State};
 
-use super::exposition::{Exposition, Family, LabelSet};
+use super::exposition::{Exposition, LabelSet};
 use super::series::{InstanceView, Labelled, Vip};
-use crate::api::{InstanceState, Timestamp};
+use crate::api::{InstanceState, Timestamp, VipStatus};
 use crate::state::{AdvertDelays, STATES, StateCache, family_name};
 
 pub(super) const UP_HELP: &str =
@@ -19,6 +19,7 @@ pub(super) fn write(
     cache: &StateCache,
     instances: &[InstanceView<'_>],
     addresses: &[Vip<'_>],
+    verdicts: &[VipStatus],
 ) {
     daemon(out, cache);
 
@@ -30,9 +31,7 @@ pub(super) fn write(
     conflicts(out, cache, instances);
     masters(out, instances);
 
-    vips(out.gauge("vrrpd_address_served", "Whether this node holds the VIP."), addresses, &[State::Master]);
-    let help = "Whether this node holds the VIP or is eligible to take it over.";
-    vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
+    vip_states(out, addresses, verdicts);
 
     transitions(out, cache, instances);
     adverts(out, &named);
@@ -186,20 +185,55 @@ fn has_admin_state(status: &InstanceStatus, kind: AdminState) -> bool {
     status.admin_override.as_ref().is_some_and(|active| active.state == kind)
 }
 
-/// Writes one sample for each VIP: 1 if its instance is in one of `states` and may take part in the VRRP
-/// election, else 0.
-fn vips(mut family: Family<'_>, addresses: &[Vip<'_>], states: &[State]) {
+/// Writes whether this node holds each VIP, serves it, and could take it over.
+fn vip_states(out: &mut Exposition, addresses: &[Vip<'_>], verdicts: &[VipStatus]) {
+    let unanswered: FxHashSet<&String> =
+        verdicts.iter().filter(|verdict| verdict.is_unanswered).map(|verdict| &verdict.name).collect();
+
     let mut seen = FxHashSet::default();
+    let mut series = Vec::new();
     for Vip { instance: (described, status), address, .. } in addresses {
         let address = address.split('/').next().unwrap_or_default();
+        // The same VIP may be configured on two interfaces.
+        if !seen.insert((&described.name, address)) {
+            continue;
+        }
+
         // An instance in maintenance, or kept out of the election by its services, cannot take over a VIP.
         let is_eligible = !status.abstains() && !has_admin_state(status, AdminState::Maintenance);
-        // The same VIP may be configured on two interfaces.
-        if seen.insert((&described.name, address)) {
-            let is_set = is_eligible && states.contains(&status.state);
-            family.sample(&[("address", address), ("name", &described.name)], u8::from(is_set));
-        }
+        let is_held = is_eligible && status.state == State::Master;
+        series.push(VipSeries {
+            labels: LabelSet::new(&[("address", address), ("name", &described.name)]),
+            is_held,
+            is_served: is_held && !unanswered.contains(&described.name),
+            is_ready: is_held || is_eligible && status.state == State::Backup,
+        });
     }
+
+    let mut family = out.gauge("vrrpd_address_held", "Whether this node holds the VIP.");
+    for vip in &series {
+        family.sample_of(&vip.labels, u8::from(vip.is_held));
+    }
+
+    let help = "Whether this node holds the VIP, and knows of no failing client probe.";
+    let mut family = out.gauge("vrrpd_address_served", help);
+    for vip in &series {
+        family.sample_of(&vip.labels, u8::from(vip.is_served));
+    }
+
+    let help = "Whether this node holds the VIP or is eligible to take it over.";
+    let mut family = out.gauge("vrrpd_address_ready", help);
+    for vip in &series {
+        family.sample_of(&vip.labels, u8::from(vip.is_ready));
+    }
+}
+
+/// The labels and values of one VIP.
+struct VipSeries {
+    labels: LabelSet,
+    is_held: bool,
+    is_served: bool,
+    is_ready: bool,
 }
 
 /// Returns the counters of rejected packets, each with its `reason` label.

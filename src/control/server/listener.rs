@@ -350,9 +350,11 @@ fn is_met(node: &Node, condition: &WaitCondition, role_faults: &HashSet<&str>) -
     let mut verifications = node.vips.iter().map(|vip| &vip.verification);
     let is_verified = verifications.clone().any(|one| *one == Verification::Verified)
         && verifications.all(|one| matches!(one, Verification::Verified | Verification::Unverified));
+    let is_unanswered = node.vips.iter().any(|vip| vip.is_unanswered);
     node.instances.iter().all(|instance| match condition {
         WaitCondition::State(state) => instance.state == *state,
         WaitCondition::Held => instance.master.is_some(),
+        WaitCondition::Served => instance.master.is_some() && !is_unanswered,
         WaitCondition::Verified => is_verified,
         WaitCondition::Settled => {
             let is_faulty =
@@ -384,7 +386,6 @@ mod tests {
             ["held", "settled"]
                 .map(|name| is_met(&node, &WaitCondition::from_name(name).unwrap(), &cache.role_faults()))
         };
-        assert_eq!(WaitCondition::from_name("served"), Some(WaitCondition::Held));
 
         let (peer, priority) = ([192, 0, 2, 2].into(), Priority::DEFAULT);
         let backup = || InstanceStatus { master: Some((peer, priority)), ..instance_status(State::Backup) };

@@ -313,8 +313,9 @@ impl StateCache {
         problems
     }
 
-    /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
-    pub(super) fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
+    /// Builds the API form of an instance with the verdict `vip`. Returns `None` until the VRRP process has reported its
+    /// status.
+    pub(super) fn instance(&self, described: &InstanceDescription, vip: &VipStatus) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
         let view = StatusView::new(described, status, self.clock);
         let (since, reason) = self.entered(&described.name, status);
@@ -335,7 +336,7 @@ impl StateCache {
             preempt: described.preempt,
             master: view.master(),
             takes_over_after: view.takes_over_after(),
-            addresses: view.addresses(),
+            addresses: view.addresses(vip.is_unanswered),
             faults: status.faults.iter().map(ToString::to_string).collect(),
             weights: contributions.iter().map(weight).collect(),
             hold: view.admin_status(AdminState::Hold),

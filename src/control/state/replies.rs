@@ -42,15 +42,20 @@ impl StateCache {
     pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
         let selector = name.map(Selector::new);
         let mut described = Vec::new();
-        let mut instances = Vec::new();
         for instance in &self.description().instances {
             if selector.as_ref().is_none_or(|selector| instance.matches(selector)) {
                 described.push(instance);
-                instances.extend(self.instance(instance));
             }
         }
-        let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
+
+        // Only the instances whose status has been reported have a verdict.
         let vips = self.vips_of(&described);
+        let reported = described.iter().filter(|instance| self.status_of(instance).is_some());
+        let mut instances = Vec::new();
+        for (instance, vip) in reported.zip(&vips) {
+            instances.extend(self.instance(instance, vip));
+        }
+        let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
 
         let (health, monitors) = match name {
             None => (self.health(&vips), monitors::all(self)),

@@ -58,13 +58,15 @@ impl<'a> StatusView<'a> {
         )
     }
 
-    pub(super) fn addresses(&self) -> Vec<Address> {
+    /// `is_unanswered` is set if a client probe gets no answer from the VIPs.
+    pub(super) fn addresses(&self, is_unanswered: bool) -> Vec<Address> {
         let mut addresses = Vec::with_capacity(self.described.addresses.len());
         for (address, interface) in &self.described.addresses {
             addresses.push(Address {
                 address: address.clone(),
                 interface: interface.clone(),
                 is_held: self.is_master(),
+                is_served: self.is_master() && !is_unanswered,
             });
         }
         addresses

@@ -42,7 +42,7 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
         let first = start_single_master(&lab);
         let second = lab.host(2).start(Program::Subject, &configuration("web", 100));
         lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
-        run_ok(&second, &["wait", "web", "served"]);
+        run_ok(&second, &["wait", "web", "held"]);
         let output = run_ok(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
         assert!(output.contains("10.0.0.2 is MASTER with priority 100"), "{output}");
         assert!(second.has_address(VIP) && !first.has_address(VIP));
@@ -108,7 +108,7 @@ fn maintenance_works_without_a_writable_disk_and_is_stored_later() {
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(VIP));
         let second = lab.host(2).start(Program::Vrrpd, &configuration("web", 100));
         second.wait_for_log("Startup complete");
-        run_ok(&second, &["wait", "web", "served"]);
+        run_ok(&second, &["wait", "web", "held"]);
         let file = first.directory().join("vrrp.pid.d/maintenance");
         let obstacle = file.with_extension("new");
         fs::create_dir_all(obstacle.join("full")).unwrap();

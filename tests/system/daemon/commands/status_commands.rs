@@ -32,7 +32,7 @@ fn status_and_why_report_the_master_and_the_reason() {
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address("10.0.0.100/24"));
         let second = lab.host(2).start(Program::Subject, &configuration(100));
         // The daemon has not opened its socket yet.
-        assert_eq!(run_command(&second, &["wait", "web", "served"]).0, Some(0));
+        assert_eq!(run_command(&second, &["wait", "web", "held"]).0, Some(0));
         let (status, output) = run_command(&second, &["status"]);
         assert_eq!(status, Some(0));
         assert!(output.contains("10.0.0.1 (150)") && output.contains(": OK, no problems\n"), "{output}");

@@ -67,7 +67,7 @@ fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
         lab.wait(LIMIT, "node 1 holds the VIP", || nodes[0].has_address("10.0.0.100/24"));
         let prometheus = Prometheus::start(&lab, &["10.0.0.1:9165", "10.0.0.2:9165"]);
         let served =
-            "sum by (address) (vrrpd_address_served) == 1 and sum by (address) (vrrpd_address_ready) == 2";
+            "sum by (address) (vrrpd_address_held) == 1 and sum by (address) (vrrpd_address_ready) == 2";
         lab.wait(LIMIT, "both are read", || {
             prometheus.query(served).is_some_and(|output| output.contains("10.0.0.100"))
         });

@@ -70,7 +70,7 @@ fn with_ah_the_backup_accepts_the_priority_0_of_a_cleanup() {
     kill(master.worker().unwrap(), Signal::SIGKILL).unwrap();
     let backup = lab.host(2).start(Program::Vrrpd, &Protocol::V2Ah.configuration(2, LOW, &[]));
     assert_eq!(run_command(&master, &["wait", "VI_1", "master"]).0, Some(0));
-    assert_eq!(run_command(&backup, &["wait", "VI_1", "served"]).0, Some(0));
+    assert_eq!(run_command(&backup, &["wait", "VI_1", "held"]).0, Some(0));
     lab.assert_holds(Duration::from_secs(2), "the backup follows", || {
         !backup.has_address(Protocol::V2Ah.vip())
     });

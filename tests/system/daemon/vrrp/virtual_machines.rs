@@ -95,7 +95,7 @@ fn a_pause_is_the_reason_for_which_a_master_with_nopreempt_leaves() {
     let paused = lab.host(1).start(Program::Vrrpd, &protocol.configuration(1, HIGH, &["nopreempt"]));
     wait_for_vip(&lab, &paused, protocol);
     let other = lab.host(2).start(Program::Vrrpd, &protocol.configuration(2, LOW, &["nopreempt"]));
-    assert_eq!(run_command(&other, &["wait", "VI_1", "served"]).0, Some(0));
+    assert_eq!(run_command(&other, &["wait", "VI_1", "held"]).0, Some(0));
 
     let processes = [paused.supervisor(), paused.worker().unwrap()];
     for pid in processes {

@@ -59,7 +59,7 @@ fn only_a_reload_that_recreates_an_instance_in_maintenance_explains_absent_adver
     site.reload_with(2, "interface eth0", "interface eth0\nunicast_peer {\n10.0.0.1\n}");
     site.wait_for_verdict(2, "unknown");
     // The wait outlasts the master down interval.
-    assert_eq!(run_command(site.node(2), &["wait", "web", "served", "--timeout", "5"]).0, Some(1));
+    assert_eq!(run_command(site.node(2), &["wait", "web", "held", "--timeout", "5"]).0, Some(1));
     site.wait_for_verdict(2, "unknown");
 }
 

@@ -26,6 +26,29 @@ fn check(node: &Node) -> Option<i32> {
     run_command(node, &["status", "--check"]).0
 }
 
+/// Returns whether `vrrpd wait` finds each of the two conditions met.
+fn held_and_served(node: &Node) -> [bool; 2] {
+    ["held", "served"]
+        .map(|condition| run_command(node, &["wait", "web", condition, "--timeout", "0.2"]).0 == Some(0))
+}
+
+/// Asserts that `vrrpd wait`, the metrics and the JSON status of a master agree on whether its VIP is served.
+#[track_caller]
+fn assert_served(master: &Node, is_served: bool) {
+    assert_eq!(held_and_served(master), [true, is_served]);
+
+    let metrics = run_command(master, &["metrics"]).1;
+    for (name, value) in [("held", 1), ("served", u8::from(is_served))] {
+        let sample = format!("vrrpd_address_{name}{{address=\"10.0.0.100\",name=\"web\"}} {value}\n");
+        assert!(metrics.contains(&sample), "no {sample} in:\n{metrics}");
+    }
+
+    let status: serde_json::Value =
+        serde_json::from_str(&run_command(master, &["status", "--json"]).1).unwrap();
+    let address = &status["instances"][0]["addresses"][0];
+    assert!(address["held"] == true && address["served"] == is_served, "{address}");
+}
+
 #[test]
 fn without_nodes_the_observer_alerts_once_even_in_maintenance_and_across_an_upgrade() {
     let site = Site::new(2);
@@ -42,6 +65,7 @@ fn without_nodes_the_observer_alerts_once_even_in_maintenance_and_across_an_upgr
     site.wait_for_alert_calls(2, begin);
     assert_eq!(run_command(&backup, &["reload"]).0, Some(0));
     assert_eq!(check(&backup), Some(2));
+    assert_eq!(held_and_served(&backup), [true, false]);
 
     assert_eq!(run_command(&backup, &["upgrade"]).0, Some(0));
     // After a restart, this would take more than 30 s.
@@ -101,6 +125,7 @@ fn an_outage_stays_critical_through_a_move_until_the_probe_succeeds() {
     let nodes = [1, 2]
         .map(|number| site.start(number, &site.configuration(number, &site.alert_script(number), &lines)));
     wait_for_status(&site, &nodes[1], "verified by lb2");
+    assert_served(&nodes[0], true);
     for server in &servers {
         server.respond_with(UNHEALTHY);
     }
@@ -109,6 +134,7 @@ fn an_outage_stays_critical_through_a_move_until_the_probe_succeeds() {
             site.alert_calls(number).contains("BEGIN client_probe_failed")
         });
     }
+    assert_served(&nodes[0], false);
 
     site.set_check(1, false);
     let is_reported = |node| run_command(node, &["status", "--check"]).1.contains("client_probe_failed");

@@ -83,7 +83,7 @@ impl Site {
 
     pub(super) fn wait_for_election(&self, number: usize, node: &Node) {
         self.lab.wait(LIMIT, "the election is decided", || {
-            run_command(node, &["wait", "web", "served", "--timeout", "1"]).0 == Some(0)
+            run_command(node, &["wait", "web", "held", "--timeout", "1"]).0 == Some(0)
                 && node.has_address(VIP) == (number == 1)
         });
     }

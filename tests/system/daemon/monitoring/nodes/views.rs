@@ -119,7 +119,7 @@ fn a_node_that_cannot_take_over_reports_whether_another_is_master() {
     let status = |node: &Node, parts: &[&str]| wait_for(node, || run_command(node, &["status"]).1, parts);
     site.set_check(1, false);
     status(&first, &["lb1: CRITICAL", "web is held by 10.0.0.2"]);
-    assert_eq!(run_command(&first, &["wait", "web", "served"]).0, Some(0));
+    assert_eq!(run_command(&first, &["wait", "web", "held"]).0, Some(0));
     assert_eq!(run_command(&first, &["maintenance", "on", "web"]).0, Some(0));
     site.set_check(1, true);
     status(&first, &["lb1: WARNING", "BACKUP"]);

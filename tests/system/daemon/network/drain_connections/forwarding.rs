@@ -38,7 +38,7 @@ fn a_backup_creates_the_chains_before_a_takeover_and_removes_them_if_it_does_not
     let bystander = pair.lab.host(3);
     let original = Settings::of(&bystander);
     let third = bystander.start_copy(&pair.protocol.configuration(3, LOW / 2, &[KEYWORD]), &[]);
-    command(&third, &["wait", "VI_1", "served"]);
+    command(&third, &["wait", "VI_1", "held"]);
     assert_eq!(Settings::of(&bystander), original);
 
     pair.nodes[0].signal(Signal::SIGTERM);
@@ -116,7 +116,7 @@ fn a_predecessor_that_routes_returns_a_segment_once_and_the_client_is_reset() {
     let first = router.start(Program::Peer, &protocol.configuration(1, HIGH, &[]));
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(protocol.vip()));
     let second = lab.host(2).start(Program::Subject, &protocol.configuration(2, LOW, &[KEYWORD]));
-    command(&second, &["wait", "VI_1", "served"]);
+    command(&second, &["wait", "VI_1", "held"]);
     let listener = router.namespace().inside(|| TcpListener::bind("0.0.0.0:80")).unwrap();
     let mut connection = Connection::open(&lab, &listener, protocol.bare_vip());
 

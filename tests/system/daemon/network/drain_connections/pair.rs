@@ -96,7 +96,7 @@ impl Pair {
         lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(protocol.vip()));
         let second = start(lab.host(2), 2, protocol.configuration(2, LOW, lines));
         lab.wait(LIMIT, "node 2 follows node 1", || {
-            run_command(&second, &["wait", "VI_1", "served"]).0 == Some(0)
+            run_command(&second, &["wait", "VI_1", "held"]).0 == Some(0)
         });
 
         let listeners = [1, 2].map(|node| listen(&lab.host(node), 80));
