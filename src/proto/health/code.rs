@@ -157,7 +157,8 @@ impl Code {
                 Warning,
                 "MASTER missing from unicast_peer",
                 "Add the MASTER's address to `unicast_peer` on this node, and run `vrrpd reload`. If the MASTER is listed \
-                 under another of its addresses, add the comment `# vrrpd: allow peers-one-sided` to the instance instead.",
+                 under another of its addresses, add the comment `# vrrpd: allow peers-one-sided` above `unicast_peer` \
+                 instead.",
             ),
             Self::BriefTakeover => (
                 "brief_takeover",
