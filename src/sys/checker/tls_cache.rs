@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum time between two reads of the files, however many checks fail.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
 
-type Build = fn(&TlsFiles) -> Result<TlsContext, TlsError>;
+pub(super) type Build = fn(&TlsFiles) -> Result<TlsContext, TlsError>;
 type Loaded = Result<Arc<TlsContext>, ProbeError>;
 
 /// The context for the last valid content of a set of TLS files. It is loaded on first use, and clones share it.

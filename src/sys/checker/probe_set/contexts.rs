@@ -4,33 +4,44 @@ use std::collections::HashMap;
 
 use vrrpd_model::config::{HttpProbe, Probe, TlsClient};
 
+use super::Purpose;
 use crate::checker::tls::TlsContext;
-use crate::checker::tls_cache::TlsCache;
+use crate::checker::tls_cache::{Build, TlsCache};
 use crate::checker::tls_source::TlsFileSource;
 
-/// One TLS context for each `ca_file`, and one for the probes that have none. Keep it between runs.
+/// One TLS context for each `ca_file`, and two for the checks and client probes that have none. Keep it between runs.
 #[derive(Debug, Default)]
 pub struct ProbeTls {
     source: TlsFileSource,
-    by_ca_file: HashMap<Option<String>, TlsCache>,
+    caches: HashMap<Trust, TlsCache>,
+}
+
+/// The authorities with which a context compares the server's certificate.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum Trust {
+    None,
+    /// The host's trust store, which only shows which of the server's certificates a client needs.
+    Host,
+    CaFile(String),
 }
 
 impl ProbeTls {
     /// `source` provides the content of each `ca_file`.
     pub fn new(source: TlsFileSource) -> Self {
-        Self { source, by_ca_file: HashMap::new() }
+        Self { source, caches: HashMap::new() }
     }
 
     /// Returns the cache for `probe`, or `None` if it does not use TLS.
-    pub(super) fn cache_for(&mut self, probe: &Probe) -> Option<TlsCache> {
+    pub(super) fn cache_for(&mut self, probe: &Probe, purpose: Purpose) -> Option<TlsCache> {
         let Probe::Http(HttpProbe { tls: true, ca_file, .. }) = probe else { return None };
-        let cache = self.by_ca_file.entry(ca_file.clone()).or_insert_with(|| {
-            let build = if ca_file.is_some() { TlsContext::verifying } else { TlsContext::new };
-            TlsCache::new(
-                TlsClient { ca: ca_file.clone(), ..TlsClient::default() },
-                self.source.clone(),
-                build,
-            )
+        let (trust, build): (Trust, Build) = match (ca_file, purpose) {
+            (Some(file), _) => (Trust::CaFile(file.clone()), TlsContext::verifying),
+            (None, Purpose::Client) => (Trust::Host, TlsContext::inspecting),
+            (None, Purpose::Check) => (Trust::None, TlsContext::new),
+        };
+        let cache = self.caches.entry(trust).or_insert_with(|| {
+            let paths = TlsClient { ca: ca_file.clone(), ..TlsClient::default() };
+            TlsCache::new(paths, self.source.clone(), build)
         });
         Some(cache.clone())
     }

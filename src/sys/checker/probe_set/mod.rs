@@ -57,18 +57,22 @@ struct Entry {
 impl ProbeSet {
     /// Prepares the probes of one check, without any I/O.
     pub fn new(probes: &[Probe], closing: Closing, tls: &mut ProbeTls) -> Self {
-        let entry = |probe: &Probe| Entry {
-            probe: probe.clone(),
-            tls: tls.cache_for(probe),
-            trace: Trace::default(),
-        };
-        Self { entries: probes.iter().map(entry).collect(), closing, purpose: Purpose::Check }
+        Self::with_purpose(probes, closing, tls, Purpose::Check)
     }
 
     /// Like [`Self::new`], for the lines of a client probe. They check a certificate's dates and name even without
     /// `ca_file`.
     pub fn of_client(probes: &[Probe], closing: Closing, tls: &mut ProbeTls) -> Self {
-        Self { purpose: Purpose::Client, ..Self::new(probes, closing, tls) }
+        Self::with_purpose(probes, closing, tls, Purpose::Client)
+    }
+
+    fn with_purpose(probes: &[Probe], closing: Closing, tls: &mut ProbeTls, purpose: Purpose) -> Self {
+        let entry = |probe: &Probe| Entry {
+            probe: probe.clone(),
+            tls: tls.cache_for(probe, purpose),
+            trace: Trace::default(),
+        };
+        Self { entries: probes.iter().map(entry).collect(), closing, purpose }
     }
 
     /// Runs all probes concurrently, for at most `timeout`. Needs a runtime with I/O and time. Dropping the future

@@ -24,6 +24,14 @@ impl TlsContext {
         Self::with_files(lenient_builder().map_err(TlsError::setup)?, files)
     }
 
+    /// Like [`Self::new`], but a session also records whether the host's trust store accepts the certificate. It may
+    /// block while it reads the trust store.
+    pub(in crate::checker) fn inspecting(files: &TlsFiles) -> Result<Self, TlsError> {
+        let mut builder = lenient_builder().map_err(TlsError::setup)?;
+        load_trust_store(&mut builder).map_err(TlsError::setup)?;
+        Self::with_files(builder, files)
+    }
+
     /// Creates a context that verifies the server with the configured CA, or else with the host's trust store. It may
     /// block while it reads the trust store.
     pub(in crate::checker) fn verifying(files: &TlsFiles) -> Result<Self, TlsError> {
@@ -75,10 +83,16 @@ fn verifying_builder(uses_trust_store: bool) -> Result<SslContextBuilder, ErrorS
         builder.set_min_proto_version(Some(SslVersion::TLS1_2))?;
     }
     builder.set_verify(SslVerifyMode::PEER);
-    if uses_trust_store && vendored::IS_USED {
-        vendored::load_trust_store(&mut builder);
-    } else if uses_trust_store {
-        builder.set_default_verify_paths()?;
+    if uses_trust_store {
+        load_trust_store(&mut builder)?;
     }
     Ok(builder)
+}
+
+fn load_trust_store(builder: &mut SslContextBuilder) -> Result<(), ErrorStack> {
+    if vendored::IS_USED {
+        vendored::load_trust_store(builder);
+        return Ok(());
+    }
+    builder.set_default_verify_paths()
 }

@@ -46,6 +46,11 @@ pub enum CertificateDefect {
     Expired(String),
     #[error("the certificate is not valid until {0} (check the clocks of this node and of the issuer)")]
     NotYetValid(String),
+    #[error(
+        "the intermediate certificate {name} is valid only from {start} to {end} (install the CA's current chain, \
+         and reload the service)"
+    )]
+    OutdatedIssuer { name: String, start: String, end: String },
     #[error("the certificate is not valid for {server} but for {names} (replace it, or correct `host`)")]
     OtherName { server: String, names: String },
 }

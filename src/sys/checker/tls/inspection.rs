@@ -1,13 +1,14 @@
-//! The checks of a server's certificate that need no CA: its dates and its names.
+//! The checks of a server's certificate that need no CA: its dates, those of its issuers, and its names.
 
 use std::net::IpAddr;
 
-use openssl::asn1::Asn1Time;
+use openssl::asn1::{Asn1Time, Asn1TimeRef};
 use openssl::error::ErrorStack;
-use openssl::nid::Nid;
+use openssl::ssl::SslRef;
 use openssl::x509::{GeneralNameRef, X509Ref};
 use openssl_sys::{X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH};
 
+use super::chain::{Chain, common_name};
 use super::error::{CertificateDefect, TlsError};
 use super::verification::match_server;
 
@@ -15,9 +16,6 @@ use super::verification::match_server;
 const MAX_LISTED_NAMES: usize = 4;
 
 /// Finds the defects for which every client rejects a certificate, whichever CAs it trusts.
-///
-/// It ignores the other certificates that the server sends. A client with another path to a root does not use them, so
-/// they may have expired.
 #[derive(Clone, Debug)]
 pub(in crate::checker) struct Inspection {
     server: Option<String>,
@@ -29,8 +27,19 @@ impl Inspection {
         Self { server: server.map(str::to_owned) }
     }
 
-    pub(super) fn check(&self, certificate: &X509Ref) -> Result<(), TlsError> {
-        check_dates(certificate)?;
+    pub(super) fn check(&self, connection: &SslRef) -> Result<(), TlsError> {
+        let certificate = &connection.peer_certificate().ok_or(CertificateDefect::Missing)?;
+        let now = Asn1Time::days_from_now(0).map_err(TlsError::setup)?;
+        check_dates(certificate, &now)?;
+
+        let chain =
+            Chain::new(connection.peer_cert_chain().into_iter().flatten(), connection.verify_result());
+        if let Some(issuer) = chain.outdated_issuer(certificate, &now) {
+            let name = common_name(issuer).unwrap_or_else(|| "without a name".to_owned());
+            let (start, end) = (issuer.not_before().to_string(), issuer.not_after().to_string());
+            return Err(CertificateDefect::OutdatedIssuer { name, start, end }.into());
+        }
+
         match &self.server {
             Some(server) => check_name(certificate, server),
             None => Ok(()),
@@ -38,15 +47,14 @@ impl Inspection {
     }
 }
 
-fn check_dates(certificate: &X509Ref) -> Result<(), TlsError> {
-    let now = Asn1Time::days_from_now(0).map_err(TlsError::setup)?;
+fn check_dates(certificate: &X509Ref, now: &Asn1TimeRef) -> Result<(), TlsError> {
     let (start, end) = (certificate.not_before(), certificate.not_after());
     let malformed = |_: ErrorStack| CertificateDefect::MalformedDate;
 
-    if end.compare(&now).map_err(malformed)?.is_lt() {
+    if end.compare(now).map_err(malformed)?.is_lt() {
         return Err(CertificateDefect::Expired(end.to_string()).into());
     }
-    if start.compare(&now).map_err(malformed)?.is_gt() {
+    if start.compare(now).map_err(malformed)?.is_gt() {
         return Err(CertificateDefect::NotYetValid(start.to_string()).into());
     }
     Ok(())
@@ -88,10 +96,8 @@ fn name_or_address(name: &GeneralNameRef) -> Option<String> {
 }
 
 fn describe_common_name(certificate: &X509Ref) -> String {
-    match certificate.subject_name().entries_by_nid(Nid::COMMONNAME).next() {
-        Some(entry) => {
-            format!("CN={}, without a subjectAltName", String::from_utf8_lossy(entry.data().as_slice()))
-        }
+    match common_name(certificate) {
+        Some(name) => format!("CN={name}, without a subjectAltName"),
         None => "no name at all".to_owned(),
     }
 }

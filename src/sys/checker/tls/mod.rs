@@ -1,5 +1,6 @@
 //! TLS for health checks, probes and etcd, on the openssl crate.
 
+mod chain;
 mod context;
 mod error;
 mod files;

@@ -9,7 +9,7 @@ use openssl::ssl::{self, ErrorCode, SslStream};
 use openssl::x509::X509VerifyResult;
 
 use super::context::TlsContext;
-use super::error::{CertificateDefect, TlsError, first_reason};
+use super::error::{TlsError, first_reason};
 use super::inspection::Inspection;
 use super::verification::Verification;
 
@@ -87,8 +87,7 @@ impl TlsSession {
         if let Progress::Done(_) = progress
             && let Some(inspection) = &self.inspection
         {
-            let certificate = self.stream.ssl().peer_certificate().ok_or(CertificateDefect::Missing)?;
-            inspection.check(&certificate)?;
+            inspection.check(self.stream.ssl())?;
         }
         Ok(progress)
     }
