@@ -26,9 +26,11 @@
       ansible.builtin.set_fact:
         patch_reason: patch.yml
         states: "{{ instances | map(attribute='state') | list }}"
-        reasons: "{{ instances | map(attribute='maintenance') | select | map(attribute='reason') | list }}"
+        # A maintenance without `--reason` has no field `reason`.
+        reasons: "{{ maintenances | map(attribute='reason') | map('default', '') | list }}"
       vars:
         instances: "{{ (status_output.stdout | from_json).instances }}"
+        maintenances: "{{ instances | map(attribute='maintenance') | select | list }}"
 
     - name: Stop if an operator has put this node into maintenance, which the playbook would end
       ansible.builtin.assert:

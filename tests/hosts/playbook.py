@@ -77,9 +77,13 @@ class Playbook:
             expect(f"{machine.name} is patched", machine.run(f"dpkg-query --show {PACKAGE}").split(), [PACKAGE, "2"])
 
     def fail_and_continue(self, pair):
-        pair.backup.run("vrrpd maintenance on --all --reason 'new disk'")
-        expect("the playbook does not end an operator's maintenance", self.run(), (False, []))
-        pair.backup.run("vrrpd maintenance off --all")
+        log = self.work / "ansible.log"
+        for option in "--reason 'new disk'", "":
+            log.write_text("")
+            pair.backup.run(f"vrrpd maintenance on --all {option}")
+            expect("the playbook does not end an operator's maintenance", self.run(), (False, []))
+            expect("the playbook names the cause", "lb2 is already in maintenance" in log.read_text(), True)
+            pair.backup.run("vrrpd maintenance off --all")
 
         pair.master.run(f"mv {ARCHIVE}/new.deb /srv")
         expect("the playbook stops when the master's upgrade fails", self.run(), (False, ["lb2"]))
