@@ -47,10 +47,11 @@ pub enum CertificateDefect {
     #[error("the certificate is not valid until {0} (check the clocks of this node and of the issuer)")]
     NotYetValid(String),
     #[error(
-        "the intermediate certificate {name} is valid only from {start} to {end} (install the CA's current chain, \
-         and reload the service)"
+        "the intermediate certificate {name} expired on {end} (install the CA's current chain, and reload the service)"
     )]
-    OutdatedIssuer { name: String, start: String, end: String },
+    IssuerExpired { name: String, end: String },
+    #[error("the intermediate certificate {name} is not valid until {start} (check the clock of this node)")]
+    IssuerNotYetValid { name: String, start: String },
     #[error("the certificate is not valid for {server} but for {names} (replace it, or correct `host`)")]
     OtherName { server: String, names: String },
 }

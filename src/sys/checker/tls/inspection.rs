@@ -35,9 +35,7 @@ impl Inspection {
         let chain =
             Chain::new(connection.peer_cert_chain().into_iter().flatten(), connection.verify_result());
         if let Some(issuer) = chain.outdated_issuer(certificate, &now) {
-            let name = common_name(issuer).unwrap_or_else(|| "without a name".to_owned());
-            let (start, end) = (issuer.not_before().to_string(), issuer.not_after().to_string());
-            return Err(CertificateDefect::OutdatedIssuer { name, start, end }.into());
+            return Err(issuer_defect(issuer, &now).into());
         }
 
         match &self.server {
@@ -58,6 +56,15 @@ fn check_dates(certificate: &X509Ref, now: &Asn1TimeRef) -> Result<(), TlsError>
         return Err(CertificateDefect::NotYetValid(start.to_string()).into());
     }
     Ok(())
+}
+
+fn issuer_defect(issuer: &X509Ref, now: &Asn1TimeRef) -> CertificateDefect {
+    let name = common_name(issuer).unwrap_or_else(|| "without a name".to_owned());
+    if issuer.not_before() > now {
+        CertificateDefect::IssuerNotYetValid { name, start: issuer.not_before().to_string() }
+    } else {
+        CertificateDefect::IssuerExpired { name, end: issuer.not_after().to_string() }
+    }
 }
 
 fn check_name(certificate: &X509Ref, server: &str) -> Result<(), TlsError> {

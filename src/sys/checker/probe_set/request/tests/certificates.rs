@@ -167,7 +167,7 @@ async fn a_client_probe_checks_the_dates_of_the_intermediate_certificates_that_c
     let circular = reissued(&policy, CURRENT, &issuing);
     let [namesake, old_namesake] =
         [CURRENT, PAST].map(|years| identity("Issuing CA", &[], years, Some(&policy)));
-    let expired = "Issuing CA is valid only from Jan  1 00:00:00 2010 GMT to Jan  1 00:00:00 2020 GMT";
+    let expired = "Issuing CA expired on Jan  1 00:00:00 2020 GMT";
     for (case, chain, want) in [
         ("expired issuer", &[&old_issuing][..], expired),
         ("expired issuer and root", &[&root, &policy, &old_issuing], expired),
@@ -175,9 +175,9 @@ async fn a_client_probe_checks_the_dates_of_the_intermediate_certificates_that_c
         (
             "issuer from the future",
             &[&early_issuing, &policy],
-            "Issuing CA is valid only from Jan  1 00:00:00 2190",
+            "Issuing CA is not valid until Jan  1 00:00:00 2190",
         ),
-        ("expired second level", &[&issuing, &old_policy], "Policy CA is valid only"),
+        ("expired second level", &[&issuing, &old_policy], "Policy CA expired"),
         ("valid chain", &[&issuing, &policy], "ok"),
         ("old copy", &[&old_issuing, &issuing, &policy], "ok"),
         ("unrelated certificates", &[&old_namesake, &issuing, &old_root], "ok"),
