@@ -10,6 +10,9 @@ use vrrpd_proto::health::{self, Code};
 
 /// Time in MASTER after which the daemon has reported `advert_send_failed`, in addition to one advert interval.
 const SEND_FAILURE_DELAY: Duration = Duration::from_secs(2);
+/// Time after a state change in which a daemon may still have the VIPs. A stopping master waits that long for a
+/// successor.
+const TRANSITION_TIME: Duration = Duration::from_secs(2);
 
 /// Returns a view of each instance of `model` that the daemon runs. The daemon may have another configuration.
 pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView> {
@@ -21,8 +24,14 @@ pub(super) fn views(model: &Model, status: Node) -> BTreeMap<String, DaemonView>
         let age = SystemTime::from(instance.since.0).elapsed().unwrap_or_default();
         let is_master = instance.state == InstanceState::Master;
         let has_sent = is_master && age > SEND_FAILURE_DELAY + settings.advert_interval.duration();
-        let can_send = has_sent.then_some(true);
-        views.insert(settings.name.clone(), DaemonView { can_send, is_master, ..DaemonView::default() });
+        let view = DaemonView {
+            can_send: has_sent.then_some(true),
+            is_master,
+            is_in_transition: age < TRANSITION_TIME,
+            has_drain: instance.drain.is_some(),
+            ..DaemonView::default()
+        };
+        views.insert(settings.name.clone(), view);
     }
 
     for vip in status.vips {

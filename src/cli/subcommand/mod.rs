@@ -54,8 +54,8 @@ pub(super) enum Subcommand {
     /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
     /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,
     /// interface-is-port, subnet-route-displaced, replies-diverted, no-replies, real-server-off-link, udp-flows-stuck,
-    /// arp-flux, conntrack-full, route-lost, no-vip, foreign-metrics-address, unknown-node-name, vip-off-link and
-    /// vip-prefix-differs.
+    /// arp-flux, conntrack-full, route-lost, no-vip, foreign-metrics-address, unknown-node-name, vip-off-link,
+    /// vip-prefix-differs and master-not-in-peers.
     /// `vrrpd explain CODE` describes one.
     ///
     /// The exit status is 0 if nothing was found, 1 for warnings, 2 for errors, and 3 if a check was skipped or for a usage error.

@@ -7,11 +7,12 @@ use vrrpd_model::units::{IfIndex, MacAddr};
 
 use super::code::Code;
 use super::observation::{Observation, ProbeRound};
+use super::peers::Peers;
 use super::plan::VipProbe;
 use super::report::{Finding, MAX_LISTED, bounded};
 use super::shell::{Shell, interface_setting};
 use super::target::Target;
-use super::traffic::Traffic;
+use super::traffic::{Role, Traffic};
 use crate::health;
 use crate::packet::format_addresses;
 use crate::track::{Interfaces, StackingKind};
@@ -42,10 +43,16 @@ impl VipContext {
     }
 }
 
+const OWN_ADDRESS: &str =
+    "if it is this node's own address, keep it, and choose an unused address as the VIP";
+/// The advice for a master whose adverts do not appear on the link.
+const UNSENT_ADVERTS: &str = "check this host's outgoing firewall rules, egress filters and routes";
+
 /// The inputs for the findings about one instance's VIPs.
 pub(super) struct Addresses<'a> {
     pub(super) target: &'a Target<'a>,
     pub(super) traffic: &'a Traffic<'a>,
+    pub(super) peers: &'a Peers<'a>,
     pub(super) observation: &'a Observation,
     pub(super) interfaces: &'a Interfaces,
     pub(super) context: &'a VipContext,
@@ -181,6 +188,26 @@ impl Addresses<'_> {
                 let notes = self.duplicate_cause(vips).into_iter().collect();
                 Finding { notes, ..Finding::new(Code::DuplicateAddress, message) }
             }
+            // The VIP may be that of a healthy master, so no command removes it.
+            Fault::OnBackup(_, master) if self.traffic.role == Role::Unknown => Finding {
+                notes: vec![
+                    format!(
+                        "if the log of the VRRP daemon here shows MASTER, keep the VIP, because this node's adverts \
+                         do not leave; compare its `authentication` with that of {master}, and {UNSENT_ADVERTS}"
+                    ),
+                    format!("otherwise remove the VIP, and then run `vrrpd announce --all` on {master}"),
+                ],
+                ..stray(format!("this node has {list} and sends no adverts, while {master} is MASTER"))
+            },
+            Fault::Abandoned(_) if self.traffic.role == Role::Unknown => Finding {
+                notes: vec![
+                    format!(
+                        "if the log of the VRRP daemon here shows MASTER, keep the VIP, and {UNSENT_ADVERTS}"
+                    ),
+                    OWN_ADDRESS.to_owned(),
+                ],
+                ..stray(format!("this node has {list}, but no master advertises"))
+            },
             Fault::OnBackup(holder, master) => Finding {
                 notes: vec![self.removal_note(*master)],
                 commands: self.removals(*holder, vips),
@@ -189,8 +216,7 @@ impl Addresses<'_> {
             Fault::Abandoned(holder) => Finding {
                 notes: vec![
                     "if a daemon left it there, starting the daemon again repairs this".to_owned(),
-                    "if it is this node's own address, keep it, and choose an unused address as the VIP"
-                        .to_owned(),
+                    OWN_ADDRESS.to_owned(),
                 ],
                 commands: self.removals(*holder, vips),
                 ..stray(format!("this node has {list}, but no master advertises"))
@@ -211,9 +237,10 @@ impl Addresses<'_> {
     fn duplicate_cause(&self, vips: &[IpAddr]) -> Option<String> {
         // If a peer's adverts arrive, the finding about them or the peer's own run names the cause.
         if let Some((key, _)) = self.traffic.peers.first() {
-            let is_delivered =
-                self.observation.delivered.with_vrid(key.vrid).any(|(got, _)| got.source == key.source);
-            if !is_delivered || self.traffic.is_send_blocked {
+            if !self.observation.is_delivered(key)
+                || self.traffic.is_send_blocked
+                || self.peers.lacks_node(key)
+            {
                 return None;
             }
             return Some(self.second_master_cause(key.source));
@@ -231,6 +258,18 @@ impl Addresses<'_> {
 
     /// Guesses why a peer whose adverts arrive is MASTER too. A known mismatch replaces the guess.
     fn second_master_cause(&self, peer: IpAddr) -> String {
+        if self.peers.lacks_address(peer) {
+            return format!(
+                "{peer} is also MASTER, and `unicast_peer` lacks that address; add it, unless a listed address \
+                 belongs to that node, in which case run `vrrpd doctor` there"
+            );
+        }
+        if self.traffic.own.is_empty() && self.traffic.role == Role::Master {
+            return format!(
+                "{peer} is also MASTER, and no advert was seen leaving this node; {UNSENT_ADVERTS}"
+            );
+        }
+
         // A daemon that has noticed the split brain would also have noticed a different password.
         let view = self.observation.daemon.get(&self.target.settings.name);
         if view.is_some_and(|view| view.has_problem(health::Code::SplitBrain)) {
@@ -252,9 +291,10 @@ impl Addresses<'_> {
             "the switch or hypervisor drops them, or its `unicast_peer` lacks this node"
         };
         format!(
-            "no advert arrives from that host; if it is a peer, it has the VIP on another interface such as `lo` or \
-             `kube-ipvs0`, it is a clone with this node's own address, its daemon was killed and left the VIP, \
-             it runs keepalived with other settings, it blocks outgoing adverts, or {path}"
+            "no advert arrives from that host; if it is a peer, run `vrrpd doctor` there. Possible causes: it has the \
+             VIP on another interface such as `lo` or `kube-ipvs0`, it is a clone with this node's own address, its \
+             daemon was killed and left the VIP, it runs keepalived with other settings, it blocks outgoing adverts, \
+             or {path}"
         )
     }
 

@@ -28,6 +28,7 @@ pub enum Code {
     ReversePath,
     AdvertsWouldBeDropped,
     CannotSend,
+    MasterNotInPeers,
     DuplicateAddress,
     StrayAddress,
     VridCollision,
@@ -55,11 +56,12 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 27] = [
+    const OF_NETWORK: [Self; 28] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
         Self::CannotSend,
+        Self::MasterNotInPeers,
         Self::DuplicateAddress,
         Self::StrayAddress,
         Self::VridCollision,
@@ -102,6 +104,7 @@ impl Code {
         match self {
             Self::Migration(Difference::ForeignSource) => Severity::Error,
             Self::AdvertsWouldBeDropped
+            | Self::MasterNotInPeers
             | Self::VmacFiltered
             | Self::DirectorLoop
             | Self::SubnetRouteDisplaced
@@ -165,11 +168,21 @@ impl Code {
             Self::CannotSend => Definition {
                 name: "cannot-send",
                 title: "this host blocks outgoing adverts",
-                explanation: "The firewall rejected a multicast test packet for VRID 0, which never leaves the host. While this \
-                              node is MASTER, its peers receive nothing and become MASTER too. A rule that accepts only a \
-                              unicast peer's address rejects the test packet too, so on a unicast node this is a warning \
-                              unless there is other evidence.",
+                explanation: "The firewall rejected a multicast test packet for VRID 0, which never leaves the host, \
+                              or no advert of a multicast master appears on the link. While this node is MASTER, its \
+                              peers receive nothing and become MASTER too. A rule that accepts only a unicast peer's \
+                              address rejects the test packet too, so on a unicast node this is a warning unless there \
+                              is other evidence.",
                 remedy: "Accept outgoing IP protocol 112 (51 with `auth_type AH`) in this host's firewall.",
+            },
+            Self::MasterNotInPeers => Definition {
+                name: "master-not-in-peers",
+                title: "`unicast_peer` lacks the master",
+                explanation: "This node receives unicast adverts from a node to which it sends none: each address in \
+                              `unicast_peer` is unreachable or belongs to another host. When this node takes over, that \
+                              node stays MASTER too, which is a split brain. With `check_unicast_src` or `auth_hmac`, \
+                              this node also rejects adverts from any address that is not listed.",
+                remedy: "Add the master's address to `unicast_peer` on this node, remove any mistyped address, and reload.",
             },
             Self::DuplicateAddress => Definition {
                 name: "duplicate-address",
@@ -189,9 +202,10 @@ impl Code {
                               master advertises. The address was added by hand or by a network manager, or was left by a daemon \
                               that was killed. A failover does not move it, so it becomes a duplicate address. An IPv4 VIP on \
                               another interface, such as `lo`, has the same effect unless `arp_ignore` hides it.",
-                remedy: "Remove the address, and remove it from that host's network configuration. Then run \
-                         `vrrpd announce --all` on the master, so that clients stop using that host. If the other host is a \
-                         master, its adverts do not arrive: run `vrrpd doctor` there.",
+                remedy: "First check that the daemon on that host is not MASTER. If it is, keep the address, because only its \
+                         adverts are lost: run `vrrpd doctor` there. Otherwise remove the address, also from that host's \
+                         network configuration. Then run `vrrpd announce --all` on the master, so that clients stop \
+                         using that host.",
             },
             Self::VridCollision => Definition {
                 name: "vrid-collision",
@@ -345,11 +359,12 @@ impl Code {
             },
             Self::VipPrefixDiffers => Definition {
                 name: "vip-prefix-differs",
-                title: "a VIP with a client probe has another prefix length than its subnet",
+                title: "a VIP has another prefix length than its subnet",
                 explanation: "The kernel adds a route for the prefix of a VIP. With a shorter prefix, the master cannot answer \
-                              the clients in that range that are behind a router. With a longer one, its own connections \
-                              can use the VIP as their source, and break at a failover.",
-                remedy: "On all nodes, give the VIP the prefix length of the node's own address, or /32, or /128 for IPv6.",
+                              the clients in that range that are behind a router. With a longer IPv4 prefix, its own \
+                              connections use the VIP as their source, and break at a failover.",
+                remedy: "On all nodes, give the VIP the prefix length of the node's own address, or /32, or /128 for IPv6. \
+                         If the VIP's whole subnet is on the link, use `--allow vip-prefix-differs`.",
             },
             Self::NoVip => Definition {
                 name: "no-vip",

@@ -17,6 +17,10 @@ pub struct DaemonView {
     /// Whether the kernel accepts the adverts that the instance sends; `None` if it has not sent enough of them.
     pub can_send: Option<bool>,
     pub is_master: bool,
+    /// Whether the state has changed so recently that a handover or the removal of the VIPs may be in progress.
+    pub is_in_transition: bool,
+    /// Whether the instance drains or forwards connections. An old master then keeps the VIPs on `lo`.
+    pub has_drain: bool,
     pub verdict: Option<DaemonVerdict>,
     /// The health problems that affect the instance, the most severe first.
     pub problems: Vec<DaemonProblem>,
@@ -129,9 +133,8 @@ impl DaemonView {
             // These have no effect on which node holds the VIPs.
             Problem::CheckDisabled | Problem::NotifyFailed | Problem::ResetUnavailable => false,
             // The examination of the host also names the chain or the command.
-            Problem::AdvertsBlocked | Problem::AdvertSendFailed | Problem::DuplicateAddress => {
-                !report.has_error()
-            }
+            Problem::AdvertsBlocked | Problem::DuplicateAddress => !report.has_error(),
+            Problem::AdvertSendFailed => !report.has_finding(Code::CannotSend),
             // The router may belong to another cluster, whose password or interval this node must not adopt.
             Problem::ConfigMismatch => !report.has_finding(Code::VridCollision),
             _ => !self.problems.iter().any(|problem| problem.explains(code)),

@@ -12,7 +12,7 @@ use super::plan::Destination;
 use super::report::{Finding, bounded};
 use super::shell::{SAVE_SYSCTL, Shell, interface_setting};
 use super::target::Target;
-use super::traffic::{FlowRef, Traffic};
+use super::traffic::{FlowRef, Role, Traffic};
 use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
@@ -70,14 +70,28 @@ impl Delivery<'_> {
         })
     }
 
-    /// Adds the output chains to the finding about a VIP on a unicast node that seems to be a backup. It may be a master
-    /// whose adverts a rule for the peer's address blocks, which the test packet does not reveal.
+    /// Reports a multicast master whose adverts never appear on the link, although the test packet is not rejected.
+    /// The capture must have lasted longer than the advert interval.
+    pub(super) fn lost_on_output(&self) -> Option<Finding> {
+        let has_tried = self.observation.can_send(&self.target.settings.name).is_some();
+        let is_lost = self.traffic.own.is_empty() && !self.traffic.is_send_blocked;
+        (self.target.is_multicast() && has_tried && is_lost).then(|| {
+            let message = "this node is MASTER, but none of its adverts leaves this host".to_owned();
+            let note =
+                "check the outgoing firewall rules, including the nftables hook `egress`, and tc filters";
+            Finding { notes: vec![note.to_owned()], ..Finding::new(Code::CannotSend, message) }
+        })
+    }
+
+    /// Adds the output chains to the finding about a VIP on a node that may be a master whose adverts do not leave. The
+    /// test packet does not reveal a rule that blocks only the peer's address.
     pub(super) fn add_outgoing_hint(&self, finding: &mut Finding) {
-        let seems_backup = !self.target.is_multicast() && self.traffic.peer_master().is_some();
-        if seems_backup && self.hint().has_suspects(Direction::Out) {
-            finding
-                .notes
-                .push("if this node is MASTER too, this host blocks its adverts to the peer".to_owned());
+        let is_silent = self.traffic.role != Role::NotMaster
+            && self.traffic.own.is_empty()
+            && !self.traffic.is_send_blocked
+            && self.traffic.peer_master().is_some();
+        if is_silent && !self.target.is_multicast() && self.hint().has_suspects(Direction::Out) {
+            finding.notes.push("this host's firewall may block the adverts to the peer".to_owned());
             self.hint().add_to(finding, Direction::Out);
         }
     }

@@ -14,6 +14,7 @@ use super::delivery::Delivery;
 use super::directors::{Directors, LoopCandidates};
 use super::local_vips::LocalVips;
 use super::observation::{Check, Observation, Skipped};
+use super::peers::Peers;
 use super::plan::{BalancerPlan, Destination, Endpoint, Plan};
 use super::probed_vips::ProbedVips;
 use super::reply_routes::ReplyRoutes;
@@ -26,7 +27,8 @@ use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
 use super::{
-    conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, virtual_servers,
+    conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, vip_prefixes,
+    virtual_servers,
 };
 use crate::health;
 use crate::packet::format_addresses;
@@ -230,21 +232,28 @@ impl<'a> Examination<'a> {
             own_table: &self.model.global.firewall.name,
             shell,
         };
+        let peers = &Peers::new(target, interfaces, observation);
         let addresses =
-            Addresses { target, traffic, observation, interfaces, context: &evidence.vips, shell };
+            Addresses { target, traffic, peers, observation, interfaces, context: &evidence.vips, shell };
         let holds_vip = addresses.holds_vip();
         let mut findings = if is_captured { delivery.incoming() } else { Vec::new() };
         findings.extend(delivery.outgoing(holds_vip));
+        let unlisted_masters = peers.findings(traffic.peers.iter().map(|(key, _)| *key));
+        let lacks_master = !unlisted_masters.is_empty();
+        findings.extend(unlisted_masters);
 
         // The margin allows for a master whose advert is late.
         let needed = target.settings.advert_interval.duration() * 3 / 2;
         let is_conclusive = is_captured && (observation.duration >= needed || !traffic.peers.is_empty());
+        if is_captured && holds_vip && observation.duration >= needed {
+            findings.extend(delivery.lost_on_output());
+        }
         // A healthy unicast master cannot send adverts to a node that has lost its address.
         let is_unreachable = !target.is_multicast()
             && !holds_vip
             && target.endpoint.source.is_none_or(|source| interfaces.holding(source).is_none());
         let (mut about_vips, is_withheld) = addresses.findings(is_conclusive && !is_unreachable);
-        for finding in about_vips.iter_mut().filter(|finding| finding.code == Code::StrayAddress) {
+        if !lacks_master && let Some(finding) = about_vips.first_mut() {
             delivery.add_outgoing_hint(finding);
         }
         findings.extend(about_vips);
@@ -268,6 +277,9 @@ impl<'a> Examination<'a> {
         // This is no finding or skipped check, because a healthy master whose peers are switched off looks the same.
         let is_silent = is_captured && holds_vip && !target.is_multicast() && traffic.master().is_none();
         let mut notes = Vec::from_iter(is_silent.then(|| SILENT_HOLDER.to_owned()));
+        if !lacks_master {
+            notes.extend(peers.unreachable_notes());
+        }
         notes.extend(target.missing_upper().map(untested_upper));
         notes.extend(delivery.translation_note());
         notes.extend(addresses.networkd_notes());
@@ -315,6 +327,7 @@ impl<'a> Examination<'a> {
             .findings
             .extend(ReplyRoutes { target, subnets, interfaces: self.interfaces }.finding(observation));
         self.probed_vips(target, subnets).add_to(report, observation);
+        vip_prefixes::add_findings(target, subnets, report);
         let own_table = &self.model.global.firewall.name;
         ArpFlux { target, observation, interfaces: self.interfaces, own_table, shell: *shell }.add_to(report);
         // On a backup, the service may bind to the VIP after a failover.

@@ -29,6 +29,11 @@ impl LocalVips<'_> {
     }
 
     pub(super) fn findings(&self, observation: &Observation, shell: Shell<'_>) -> Vec<Finding> {
+        // A drain that has begun during the run has no route lookup that would reveal it.
+        if observation.daemon.get(&self.target.settings.name).is_some_and(|view| view.has_drain) {
+            return Vec::new();
+        }
+
         let mut by_interfaces = BTreeMap::<_, Vec<_>>::new();
         for vip in self.ipv4_vips() {
             if let Some(holder) = self.answering_holder(vip, observation) {

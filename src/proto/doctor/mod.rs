@@ -23,6 +23,7 @@ mod local_vips;
 mod mismatch;
 mod nat_replies;
 mod observation;
+mod peers;
 mod plan;
 mod ports;
 mod probed_vips;
@@ -39,6 +40,7 @@ mod target;
 mod tests;
 mod traffic;
 mod udp_flows;
+mod vip_prefixes;
 mod virtual_servers;
 
 pub use adverts::{AdvertLog, Flow, FlowKey};
@@ -51,9 +53,9 @@ pub use identity::Identity;
 pub use observation::{
     BalancerObservation, Chain, Check, ConnectionSummary, ConntrackUsage, Counters, EndpointTests, Firewall,
     Hook, LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,
-    ReversePath, SelectedRoute, Skipped, TableFamily, TestResult,
+    Resolution, ReversePath, SelectedRoute, Skipped, TableFamily, TestResult,
 };
-pub use plan::{BalancerPlan, Destination, Endpoint, Plan, RouteQuery, VipProbe};
+pub use plan::{BalancerPlan, Destination, Endpoint, Peer, Plan, RouteQuery, VipProbe};
 pub use report::{
     Availability, CarpHost, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router,
     ServerFinding, Unchecked,

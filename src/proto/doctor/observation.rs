@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
-use super::adverts::AdvertLog;
+use super::adverts::{AdvertLog, FlowKey};
 use super::daemon::DaemonView;
 use super::firewalld::Firewalld;
-use super::plan::{Endpoint, RouteQuery, VipProbe};
+use super::plan::{Endpoint, Peer, RouteQuery, VipProbe};
 use crate::balancer::ServiceDestination;
 
 /// The name of the nftables table that firewalld manages.
@@ -35,6 +35,8 @@ pub struct Observation {
     pub tests: BTreeMap<Endpoint, EndpointTests>,
     /// The probe rounds of each VIP, oldest first. There are at least three, spread over the whole run.
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,
+    /// The unicast peers and the senders of unicast adverts. One that cannot be probed, as behind a router, is absent.
+    pub peers: BTreeMap<Peer, Resolution>,
     /// The interfaces of VIPs on which this host answers ARP requests for the addresses of all its interfaces.
     pub without_arp_ignore: BTreeSet<IfIndex>,
     /// The interfaces that have answered a probe, but whose `arp_filter` or `rp_filter` keeps them from answering clients.
@@ -74,6 +76,11 @@ impl Observation {
     /// Whether a VRRP daemon runs, but vrrpd has not reported `instance`.
     pub(super) fn may_run_keepalived(&self, instance: &str) -> bool {
         !self.is_daemon_absent && !self.daemon.contains_key(instance)
+    }
+
+    /// Whether an advert from the sender of a captured flow has passed the firewall.
+    pub(super) fn is_delivered(&self, arrived: &FlowKey) -> bool {
+        self.delivered.with_vrid(arrived.vrid).any(|(key, _)| key.source == arrived.source)
     }
 
     /// Returns [`DaemonView::can_send`] of an instance, or `None` without a daemon.
@@ -209,6 +216,14 @@ pub struct ProbeRound {
     pub held_on: Vec<IfIndex>,
     /// The distinct MAC addresses in answers that came from the link. This host's own are not filtered out.
     pub answers: Vec<MacAddr>,
+}
+
+/// The result of resolving another node's address with ARP or neighbor discovery.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resolution {
+    NoRoute,
+    Unanswered,
+    Answered { interface: IfIndex, macs: Vec<MacAddr> },
 }
 
 /// A source address for which the route lookup with this input interface returned EINVAL, while `rp_filter` is on.

@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfIndex};
 
+use super::adverts::FlowKey;
+
 /// The work of one run. Every interface in it existed when the plan was made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
@@ -58,6 +60,28 @@ impl Endpoint {
     /// Returns the name that firewalls use for the IP protocol of the adverts.
     pub(super) fn protocol(&self) -> &'static str {
         if self.uses_ah { "ah" } else { "vrrp" }
+    }
+
+    /// Returns the unicast peer with this address.
+    pub fn peer(&self, address: IpAddr) -> Peer {
+        let vrf = if self.interface.is_none() { self.upper } else { None };
+        Peer { address, interface: self.interface, vrf }
+    }
+}
+
+/// Another node's address, and where this host looks for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Peer {
+    pub address: IpAddr,
+    /// The interface of the adverts; `None` for any.
+    pub interface: Option<IfIndex>,
+    /// The `vrf` of an instance that has no `interface`.
+    pub vrf: Option<IfIndex>,
+}
+
+impl Peer {
+    pub fn sender_of(advert: &FlowKey) -> Self {
+        Self { address: advert.source, interface: Some(advert.interface), vrf: None }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds a mistyped interface, address or prefix length of a VIP that has a `client_probe`.
+//! Finds a mistyped interface or address of a VIP that has a `client_probe`.
 //!
 //! Many sites route their VIPs, so a VIP outside the subnets of its interface is no fault in general. A backup must
 //! reach a probed VIP, however.
@@ -35,12 +35,8 @@ impl ProbedVips<'_> {
             let mut configured = self.target.settings.all_addresses().map(|one| one.prefix);
             let Some(prefix) = configured.find(|prefix| prefix.address() == vip.address) else { continue };
 
-            let mut subnets = self.subnets.beside(&vip).to_vec();
-            subnets.retain(|own| contains(*own, vip.address));
-            if subnets.is_empty() {
+            if !self.subnets.beside(&vip).iter().any(|own| contains(*own, vip.address)) {
                 findings.extend(self.off_link(vip, prefix, observation));
-            } else if !report.has_finding(Code::SubnetRouteDisplaced) {
-                findings.extend(wrong_prefix(prefix, &subnets));
             }
         }
         report.findings.extend(bounded(findings));
@@ -120,17 +116,4 @@ impl ProbedVips<'_> {
         let message = format!("the VIP {address} is in no subnet of {interface}, and {path}");
         Some(Finding { notes: vec![remedy], ..Finding::new(Code::VipOffLink, message) })
     }
-}
-
-/// Compares the prefix length of `vip` with those of the interface's `subnets` that contain it.
-fn wrong_prefix(vip: Prefix, subnets: &[Prefix]) -> Option<Finding> {
-    let address = vip.address();
-    if vip == Prefix::host(address) || subnets.iter().any(|own| own.length() == vip.length()) {
-        return None;
-    }
-
-    let own = subnets.first()?;
-    let message = format!("the VIP {vip} has another prefix length than this node's address {own}");
-    let remedy = format!("on all nodes, write the VIP as {address}/{}", own.length());
-    Some(Finding { notes: vec![remedy], ..Finding::new(Code::VipPrefixDiffers, message) })
 }

@@ -32,6 +32,7 @@ pub(super) struct ReplyRoutes<'a> {
 struct Clients {
     vip: IpAddr,
     interface: IfIndex,
+    is_vip_held: bool,
     subnet: Prefix,
     /// The lookups that must all leave by another interface. A route to only a part of the LAN, such as the address
     /// pool of a VPN server, is usually intended.
@@ -57,61 +58,69 @@ impl ReplyRoutes<'_> {
         None
     }
 
-    /// Returns the subnet of each VIP that this node holds, and its parts that another interface has too. On a backup,
-    /// the routes and rules for the VIP may not exist yet.
+    /// Returns the subnet of each VIP, and its parts that another interface has too.
+    ///
+    /// A backup lacks the routes and rules for the VIP. It therefore examines only the parts that are smaller than the
+    /// subnet, whose routes win on a master too, and nothing if the instance has `virtual_rules`.
     fn client_ranges(&self) -> Vec<Clients> {
         let mut ranges = Vec::new();
         let mut seen = BTreeSet::new();
-        for vip in &self.target.vips {
-            let Some(subnet) = self.subnet_of(vip.address, vip.interface) else { continue };
-            if !seen.insert((vip.interface, subnet)) {
+        for &vip in &self.target.vips {
+            let Some(subnet) = self.subnet_of(vip) else { continue };
+            let is_held = self.is_held(vip);
+            if !seen.insert((vip.interface, subnet)) || !is_held && !self.target.settings.rules.is_empty() {
                 continue;
             }
 
-            let mut add = |subnet: Prefix, parts: &[Prefix], inner_interface| {
-                let queries =
-                    parts.iter().filter_map(|part| self.query(vip.address, vip.interface, *part)).collect();
-                ranges.push(Clients {
-                    vip: vip.address,
-                    interface: vip.interface,
-                    subnet,
-                    queries,
-                    inner_interface,
-                });
-            };
-            if let Some(halves) = halves(subnet) {
-                add(subnet, &halves, None);
+            if is_held && let Some(halves) = halves(subnet) {
+                ranges.push(self.clients(vip, subnet, &halves));
             }
             for own in self.subnets.all() {
                 let Some(shared) = intersection(subnet, own.prefix) else { continue };
-                if self.interfaces.by_index(own.interface).is_some_and(is_container_bridge) {
-                    add(shared.subnet(), &[shared], None);
-                } else if shared.length() > subnet.length() {
-                    add(shared.subnet(), &[shared], Some(own.interface));
+                let is_inside = shared.length() > subnet.length();
+                let is_container = self.interfaces.by_index(own.interface).is_some_and(is_container_bridge);
+                if is_inside || is_container && is_held {
+                    let inner_interface = (!is_container).then_some(own.interface);
+                    ranges.push(Clients { inner_interface, ..self.clients(vip, shared.subnet(), &[shared]) });
                 }
             }
         }
         ranges
     }
 
-    /// Returns the subnet of a VIP that this node holds. That of a VIP with a full-length prefix is the host's own.
-    fn subnet_of(&self, vip: IpAddr, interface: IfIndex) -> Option<Prefix> {
-        let holder = self.interfaces.holding(vip)?;
-        if is_link_local(vip) || holder.loopback || self.base_of(holder.index) != self.base_of(interface) {
+    /// Returns the subnet of a VIP on a LAN. That of a VIP with a full-length prefix is the host's own.
+    fn subnet_of(&self, vip: VipProbe) -> Option<Prefix> {
+        if is_link_local(vip.address) || self.interfaces.by_index(vip.interface)?.loopback {
             return None;
         }
-        let mut own =
-            self.subnets.all().filter(|own| own.interface == interface && contains(own.prefix, vip));
-        let prefix = match own.next() {
-            Some(own) => own.prefix,
-            None => Prefix::new(vip, self.interfaces.prefix_len(holder.index, vip)?)?,
-        };
-        Some(prefix.subnet())
+        let own = self.subnets.beside(&vip).iter().copied();
+        let configured = self.target.settings.all_addresses().map(|one| one.prefix);
+        let mut prefixes = own
+            .filter(|own| contains(*own, vip.address))
+            .chain(configured.filter(|prefix| prefix.address() == vip.address));
+        prefixes.next().map(Prefix::subnet)
     }
 
-    fn query(&self, vip: IpAddr, interface: IfIndex, part: Prefix) -> Option<RouteQuery> {
-        let vrf = self.interfaces.by_index(interface)?.vrf;
-        Some(RouteQuery { destination: neighbor_in(part, self.interfaces)?, source: Some(vip), vrf })
+    fn is_held(&self, vip: VipProbe) -> bool {
+        let holder = self.interfaces.holding(vip.address);
+        holder.is_some_and(|holder| self.base_of(holder.index) == self.base_of(vip.interface))
+    }
+
+    /// Returns the clients in `subnet`, with a lookup for each of its `parts`.
+    fn clients(&self, vip: VipProbe, subnet: Prefix, parts: &[Prefix]) -> Clients {
+        let is_vip_held = self.is_held(vip);
+        // The kernel rejects a lookup from an address that this host does not have.
+        let source = is_vip_held.then_some(vip.address);
+        let vrf = self.interfaces.by_index(vip.interface).and_then(|link| link.vrf);
+        let neighbors = parts.iter().filter_map(|part| neighbor_in(*part, self.interfaces));
+        Clients {
+            vip: vip.address,
+            interface: vip.interface,
+            is_vip_held,
+            subnet,
+            queries: neighbors.map(|destination| RouteQuery { destination, source, vrf }).collect(),
+            inner_interface: None,
+        }
     }
 
     /// Returns the interface of `route`, unless it leads to the clients or may well do so.
@@ -146,13 +155,15 @@ impl ReplyRoutes<'_> {
     fn describe(&self, clients: &Clients, link: &Link) -> Option<Finding> {
         let Clients { vip, subnet, .. } = clients;
         let (own, other) = (&self.interfaces.by_index(clients.interface)?.name, &link.name);
-        let message = format!("replies from {vip} to {subnet} leave by {other} instead of {own}");
+        let verb = if clients.is_vip_held { "leave" } else { "would leave" };
+        let message = format!("replies from {vip} to {subnet} {verb} by {other} instead of {own}");
         let advice = if is_container_bridge(link) || clients.inner_interface.is_some() {
-            format!("give the container network on {other} a subnet that does not overlap the LAN")
+            format!("give the network on {other} a subnet that does not overlap the LAN")
         } else {
             let neighbor = clients.queries.first()?.destination;
+            let from = if clients.is_vip_held { format!(" from {vip}") } else { String::new() };
             format!(
-                "`ip route get {neighbor} from {vip}` shows the route; if a VPN has added it, exclude {subnet} from the VPN"
+                "`ip route get {neighbor}{from}` shows the route; if a VPN has added it, exclude {subnet} from the VPN"
             )
         };
         Some(Finding { notes: vec![advice], ..Finding::new(Code::RepliesDiverted, message) })
@@ -166,9 +177,17 @@ fn is_cut_off(link: &Link, clients: &Clients, observation: &Observation) -> bool
     let rounds = observation.vips.get(&VipProbe { interface: clients.interface, address: clients.vip });
     let mut answers = rounds.into_iter().flatten().flat_map(|round| &round.answers);
     let is_on_lan = answers.any(|mac| link.mac == Some(*mac));
-    // An operator who names a bridge such as `br-100` has also chosen its subnet.
-    let is_operators = link.name.as_str().starts_with("br-");
-    observation.guest_links.contains(&link.index) && !is_proxied && !is_on_lan && !is_operators
+    observation.guest_links.contains(&link.index)
+        && !is_proxied
+        && !is_on_lan
+        && !is_segment(link, observation)
+}
+
+/// Whether `link` is a bridge such as `br-100` that has ports. The number of a VLAN or VXLAN in its name shows that its
+/// subnet is a planned part of the network.
+fn is_segment(link: &Link, observation: &Observation) -> bool {
+    let has_number = link.name.as_str().strip_prefix("br-").is_some_and(|id| id.parse::<u32>().is_ok());
+    has_number && observation.ports.values().any(|port| port.controller == link.index)
 }
 
 fn is_container_bridge(link: &Link) -> bool {

@@ -1,5 +1,8 @@
 //! Tests of the diagnosis, on observations that are built by hand.
 
+mod split_brain;
+mod subnets;
+
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -313,9 +316,10 @@ fn a_stray_address_is_removed_in_the_examined_namespace() {
 #[test]
 fn a_unicast_node_with_the_vip_may_be_a_master_whose_adverts_are_blocked() {
     let host = Host::new().unicast().holding(ETH0).peer_advertises(Some(ETH0));
-    assert_eq!(host.finding().commands.len(), 1);
-    let finding = host.chain(TableFamily::Inet, "filter", "output", Hook::Output, false).finding();
-    assert_eq!(finding.commands[1], "nft insert rule inet filter output meta l4proto vrrp accept");
+    let mut host = host.chain(TableFamily::Inet, "filter", "output", Hook::Output, false);
+    assert_eq!(host.finding().commands, ["ip address del 192.0.2.100/24 dev eth0"]);
+    host.instance.priority = Priority::new(101).unwrap();
+    assert_eq!(host.finding().commands, ["nft insert rule inet filter output meta l4proto vrrp accept"]);
 }
 
 #[test]

@@ -3,10 +3,12 @@
 use std::cmp::Reverse;
 use std::net::IpAddr;
 
+use vrrpd_model::cluster::PriorityRange;
 use vrrpd_model::units::{Family, WirePriority};
 
 use super::adverts::{Flow, FlowKey};
 use super::observation::{Observation, TestResult};
+use super::peers::Peers;
 use super::plan::Destination;
 use super::target::{Target, has_vip};
 use crate::track::Interfaces;
@@ -24,6 +26,20 @@ pub(super) struct Traffic<'a> {
     pub(super) foreign: Vec<FlowRef<'a>>,
     /// Whether the firewall blocks outgoing adverts, so that this node may be MASTER without sending any.
     pub(super) is_send_blocked: bool,
+    /// This node's role according to its daemon, which holds even if none of its adverts leaves the host.
+    pub(super) role: Role,
+}
+
+/// Whether the daemon on this host holds the VIPs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Role {
+    /// vrrpd is MASTER or has just changed its state, or another daemon cannot reach the master that advertises.
+    Master,
+    /// The state of the daemon is unknown, and the peers' adverts need not have made it a backup.
+    Unknown,
+    /// No daemon runs, vrrpd is not MASTER, or another daemon receives adverts that outrank it.
+    #[default]
+    NotMaster,
 }
 
 impl<'a> Traffic<'a> {
@@ -60,7 +76,28 @@ impl<'a> Traffic<'a> {
 
         keep_one_per_sender(&mut traffic.peers);
         keep_one_per_sender(&mut traffic.foreign);
+        traffic.role = traffic.find_role(target, interfaces, observation);
         traffic
+    }
+
+    fn find_role(&self, target: &Target<'_>, interfaces: &Interfaces, observation: &Observation) -> Role {
+        if let Some(view) = observation.daemon.get(&target.settings.name) {
+            return if view.is_master || view.is_in_transition { Role::Master } else { Role::NotMaster };
+        }
+        if observation.is_daemon_absent {
+            return Role::NotMaster;
+        }
+
+        let Some((master, flow)) = latest(&self.peers) else { return Role::Unknown };
+        if Peers::new(target, interfaces, observation).lacks_node(master) {
+            return Role::Master;
+        }
+
+        // keepalived can miss unicast adverts that are not addressed to its own source address.
+        let is_addressed = target.is_multicast() || target.endpoint.source == Some(master.destination);
+        let is_outranked =
+            is_addressed && observation.is_delivered(master) && !may_outrank(target, master, flow);
+        if is_outranked { Role::NotMaster } else { Role::Unknown }
     }
 
     /// Whether the adverts are this node's own. Some links reflect those, and the kernel is right to drop them.
@@ -70,7 +107,7 @@ impl<'a> Traffic<'a> {
 
     /// Whether this node was MASTER at some time during the run, or may have been.
     pub(super) fn may_be_master(&self) -> bool {
-        !self.own.is_empty() || self.is_send_blocked
+        !self.own.is_empty() || self.is_send_blocked || self.role == Role::Master
     }
 
     /// Returns the peer that advertised last, unless it has resigned.
@@ -105,6 +142,15 @@ fn is_for_instance(target: &Target<'_>, key: &FlowKey) -> bool {
             target.endpoint.source == Some(key.destination) || peers.contains(&key.source)
         }
     }
+}
+
+/// Whether this node can win the election against the sender of an advert.
+fn may_outrank(target: &Target<'_>, key: &FlowKey, flow: &Flow) -> bool {
+    let settings = target.settings;
+    let highest = PriorityRange::of(settings).map_or(settings.priority.get(), |range| range.max);
+    // The number in a tracked file can raise the priority by any amount.
+    !settings.track_files.is_empty()
+        || (highest, target.endpoint.source) > (flow.priority.byte(), Some(key.source))
 }
 
 /// Keeps the largest flow of each sender. Without `interface`, an advert is captured on a bond and again on its port.

@@ -50,6 +50,11 @@ impl<'a> Capture<'a> {
         &self.socket
     }
 
+    /// Returns the adverts that have entered the host so far.
+    pub(super) fn arrived(&self) -> &AdvertLog {
+        &self.arrived
+    }
+
     /// Reads a batch of adverts. Returns whether more may be queued.
     pub(super) fn read(&mut self, at: Duration) -> bool {
         self.socket.read_frames(|frame| {

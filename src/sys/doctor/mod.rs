@@ -1,6 +1,6 @@
 //! Observes this host and its links for `vrrpd doctor`.
 //!
-//! No rule, sysctl or address is changed. Only membership reports and duplicate-address probes leave the host.
+//! No rule, sysctl or address is changed. Only membership reports and address probes leave the host.
 
 mod balancer;
 mod capture;
@@ -13,7 +13,9 @@ mod iptables;
 mod ipvs_connections;
 mod listeners;
 mod networkd;
+mod peer_probes;
 mod ports;
+mod probe_sockets;
 mod routes;
 mod run;
 mod skips;

@@ -8,8 +8,10 @@ use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteProtocol, RouteType, RouteVia,
 };
 use vrrpd_host::netlink::RouteNetlinkMessage;
-use vrrpd_model::units::IfIndex;
-use vrrpd_proto::doctor::{AdvertLog, Check, Destination, Plan, ReversePath, RouteQuery, SelectedRoute};
+use vrrpd_model::units::{IfIndex, is_link_local};
+use vrrpd_proto::doctor::{
+    AdvertLog, Check, Destination, Peer, Plan, ReversePath, RouteQuery, SelectedRoute,
+};
 use vrrpd_proto::track::Interfaces;
 
 use super::skips::Skips;
@@ -23,6 +25,48 @@ const MAX_LOOKUPS: usize = 50_000;
 pub(super) fn output_interface(peer: IpAddr, vrf: Option<IfIndex>) -> Option<IfIndex> {
     let query = RouteQuery { destination: peer, source: None, vrf };
     interface_of(&look_up(&mut Requests::new().ok()?, query, RouteFlags::empty())?)
+}
+
+/// How packets for a peer leave this host.
+#[derive(Clone, Copy)]
+pub(super) enum NextHop {
+    /// No route leads to the peer.
+    Missing,
+    /// The kernel resolves the peer's own address on this interface.
+    OnLink(IfIndex),
+    /// The route has a gateway, is local, or uses another interface than the adverts.
+    Indirect,
+}
+
+/// Looks up the route from `source` to `peer`. Returns `None` if the kernel cannot be queried.
+pub(super) fn next_hop(peer: Peer, source: Option<IpAddr>, interfaces: &Interfaces) -> Option<NextHop> {
+    let mut requests = Requests::new().ok()?;
+    let vrf = peer.interface.and_then(|index| interfaces.by_index(index)?.vrf).or(peer.vrf);
+    let mut look_up_on = |output| {
+        let query = RouteQuery { destination: peer.address, source, vrf: output };
+        look_up(&mut requests, query, RouteFlags::empty())
+    };
+
+    // A socket that is bound to an interface reaches an IPv4 address on its link even without a route.
+    let routed = if is_link_local(peer.address) { None } else { look_up_on(vrf) };
+    let Some(route) = routed.or_else(|| look_up_on(peer.interface.or(vrf))) else {
+        return Some(NextHop::Missing);
+    };
+
+    let interface = interface_of(&route)?;
+    // The subnet route of a VIP can lead through its VMAC.
+    let interface = match interfaces.by_index(interface).and_then(|link| link.stacking?.parent) {
+        Some(parent) if peer.interface == Some(parent) => parent,
+        _ => interface,
+    };
+    let has_gateway =
+        route.attributes.iter().any(|one| matches!(one, RouteAttribute::Gateway(_) | RouteAttribute::Via(_)));
+    let is_direct = route.header.kind == RouteType::Unicast && !has_gateway;
+    if is_direct && peer.interface.is_none_or(|own| own == interface) {
+        Some(NextHop::OnLink(interface))
+    } else {
+        Some(NextHop::Indirect)
+    }
 }
 
 /// Returns the route of each destination that has a unicast route.

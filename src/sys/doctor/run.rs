@@ -10,6 +10,7 @@ use vrrpd_proto::track::Interfaces;
 use super::capture::Capture;
 use super::delivery::Delivery;
 use super::groups::Groups;
+use super::peer_probes::PeerProbes;
 use super::skips::Skips;
 use super::test_packets::TestPackets;
 use super::vip_probes::VipProbes;
@@ -35,6 +36,7 @@ pub(super) struct Run<'a> {
     /// The raw sockets, and the test packets that they are to receive.
     delivery: Option<(Delivery, TestPackets<'a>)>,
     probes: VipProbes<'a>,
+    peers: Option<PeerProbes<'a>>,
     skips: &'a mut Skips,
 }
 
@@ -61,7 +63,8 @@ impl<'a> Run<'a> {
             capture = opened.inspect_err(|error| skips.add_socket_error(Check::Capture, error)).ok();
         }
         let probes = VipProbes::new(plan, interfaces, skips);
-        Self { started: Instant::now(), capture, delivery, probes, skips }
+        let peers = capture.as_ref().and_then(|_| PeerProbes::new(plan, interfaces));
+        Self { started: Instant::now(), capture, delivery, probes, peers, skips }
     }
 
     /// Listens for `duration`, and returns the adverts and the results of test packets and probes.
@@ -87,6 +90,7 @@ impl<'a> Run<'a> {
             observation.tests = tests.into_results();
         }
         observation.vips = self.probes.finish(self.skips);
+        observation.peers = self.peers.map(PeerProbes::finish).unwrap_or_default();
         observation
     }
 
@@ -95,6 +99,9 @@ impl<'a> Run<'a> {
         self.probes.start_round(self.started.elapsed(), self.skips);
         if let Some((_, tests)) = &mut self.delivery {
             tests.start_round();
+        }
+        if let (Some(peers), Some(capture)) = (&mut self.peers, &self.capture) {
+            peers.start_round(capture.arrived());
         }
         while (0..BURST).all(|_| self.send_next()) {
             self.listen_until(self.started.elapsed() + BURST_PAUSE, progress);
@@ -106,6 +113,7 @@ impl<'a> Run<'a> {
     fn send_next(&mut self) -> bool {
         self.delivery.as_mut().is_some_and(|(_, tests)| tests.send_next(self.skips))
             || self.probes.send_next(self.skips)
+            || self.peers.as_mut().is_some_and(PeerProbes::send_next)
     }
 
     /// Reads the sockets until the time `end`. Returns at once if none is open.
@@ -119,6 +127,9 @@ impl<'a> Run<'a> {
                 delivery.read(now, |datagram| tests.record(datagram));
             }
             self.probes.read();
+            if let Some(peers) = &mut self.peers {
+                peers.read();
+            }
             progress(now);
             if now >= end {
                 return;
@@ -130,6 +141,7 @@ impl<'a> Run<'a> {
     fn wait(&self, timeout: Duration) -> bool {
         let raw = self.delivery.iter().flat_map(|(delivery, _)| delivery.sockets());
         let sockets = raw.chain(self.capture.as_ref().map(Capture::socket)).chain(self.probes.socket());
+        let sockets = sockets.chain(self.peers.as_ref().map(PeerProbes::socket));
         let mut descriptors: Vec<_> =
             sockets.map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLIN)).collect();
         if descriptors.is_empty() {

@@ -1,29 +1,19 @@
 //! Finds out which hosts have each VIP: this one by its address list, and others by duplicate-address probes.
-//!
-//! The probes are the daemon's own (see [`AddressProbe`]). IPv6 ones are not sent from `::`, which would fail another
-//! host's duplicate address detection and be answered to all nodes. Answers are captured ahead of the firewall.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use socket2::SockFilter;
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::doctor::{Check, Plan, ProbeRound, VipProbe};
 use vrrpd_proto::packet::{ClaimKind, ReceivedClaim};
 use vrrpd_proto::track::Interfaces;
 use vrrpd_proto::vrrp::AddressProbe;
 
+use super::probe_sockets::{MAX_ANSWERS, ProbeSockets};
 use super::skips::Skips;
-use super::socket::{Frame, Receiver};
-use crate::kernel::Announcer;
-use crate::kernel::bpf::{DROP, DROP_OTHER_VLANS, IF_EQUAL, LOAD_BYTE, PASS, load_metadata, operation};
+use super::socket::Receiver;
 use crate::kernel::netlink::Requests;
-
-/// Maximum number of distinct answers that are kept for one probe.
-const MAX_ANSWERS: usize = 8;
-const IPV6_HEADER: usize = 40;
 
 /// The interfaces on which this host has each address.
 type Holders = HashMap<IpAddr, Vec<IfIndex>>;
@@ -32,7 +22,7 @@ type Holders = HashMap<IpAddr, Vec<IfIndex>>;
 pub(super) struct VipProbes<'a> {
     interfaces: &'a Interfaces,
     /// The sockets for probes and answers; `None` if there is nothing to probe or they cannot be opened.
-    sockets: Option<(Announcer, Receiver)>,
+    sockets: Option<ProbeSockets>,
     probes: Vec<AddressProbe>,
     /// The index of the next probe in this round.
     next: usize,
@@ -47,14 +37,14 @@ impl<'a> VipProbes<'a> {
         let sockets = if probes.is_empty() {
             None
         } else {
-            open_sockets().inspect_err(|error| skips.add_socket_error(Check::AddressProbe, error)).ok()
+            ProbeSockets::open().inspect_err(|error| skips.add_socket_error(Check::AddressProbe, error)).ok()
         };
         let rounds = plan.vips.iter().map(|vip| (*vip, Vec::new())).collect();
         Self { interfaces, sockets, probes, next: 0, rounds, reflecting: BTreeSet::new() }
     }
 
     pub(super) fn socket(&self) -> Option<&Receiver> {
-        self.sockets.as_ref().map(|(_, answers)| answers)
+        self.sockets.as_ref().map(ProbeSockets::receiver)
     }
 
     pub(super) fn start_round(&mut self, at: Duration, skips: &mut Skips) {
@@ -68,11 +58,11 @@ impl<'a> VipProbes<'a> {
 
     /// Sends the round's next probe. Returns `false` if none is left.
     pub(super) fn send_next(&mut self, skips: &mut Skips) -> bool {
-        let (Some((sender, _)), Some(probe)) = (&self.sockets, self.probes.get(self.next)) else {
+        let (Some(sockets), Some(probe)) = (&self.sockets, self.probes.get(self.next)) else {
             return false;
         };
         self.next += 1;
-        if let Err(error) = sender.try_probe(probe) {
+        if let Err(error) = sockets.send(probe) {
             skips.add(Check::AddressProbe, Some(probe.interface), format!("cannot send a probe: {error}"));
         }
         true
@@ -80,14 +70,13 @@ impl<'a> VipProbes<'a> {
 
     /// Reads a batch of answers.
     pub(super) fn read(&mut self) {
-        let Some((_, answers)) = &self.sockets else { return };
-        answers.read_frames(|frame| {
-            let Some(ReceivedClaim { claim, kind }) = claim(frame) else { return };
-            let vip = VipProbe { interface: frame.interface, address: claim.address };
+        let Some(sockets) = &self.sockets else { return };
+        sockets.read(|interface, ReceivedClaim { claim, kind }| {
+            let vip = VipProbe { interface, address: claim.address };
             let Some(round) = self.rounds.get_mut(&vip).and_then(|rounds| rounds.last_mut()) else { return };
             if kind == ClaimKind::Probe {
-                if self.interfaces.by_index(frame.interface).is_some_and(|link| link.mac == Some(claim.mac)) {
-                    self.reflecting.insert(frame.interface);
+                if self.interfaces.by_index(interface).is_some_and(|link| link.mac == Some(claim.mac)) {
+                    self.reflecting.insert(interface);
                 }
             } else if round.answers.len() < MAX_ANSWERS && !round.answers.contains(&claim.mac) {
                 round.answers.push(claim.mac);
@@ -158,43 +147,4 @@ fn probes(plan: &Plan, interfaces: &Interfaces, skips: &mut Skips) -> Vec<Addres
         Some(AddressProbe { interface, mac, source: source?, target, mark: None })
     };
     plan.vips.iter().filter_map(probe).collect()
-}
-
-fn open_sockets() -> io::Result<(Announcer, Receiver)> {
-    Ok((Announcer::new()?, Receiver::packet(&answer_filter())?))
-}
-
-/// Builds a filter for incoming ARP, neighbor solicitations and neighbor advertisements.
-fn answer_filter() -> Vec<SockFilter> {
-    const NEXT_HEADER: u32 = 6;
-    const SOLICITATION: u32 = 135;
-    const ADVERTISEMENT: u32 = 136;
-    let mut program = Vec::from(DROP_OTHER_VLANS);
-    program.extend([
-        load_metadata(libc::SKF_AD_PKTTYPE),
-        operation(IF_EQUAL, 9, 0, libc::PACKET_OUTGOING.into()),
-        load_metadata(libc::SKF_AD_PROTOCOL),
-        operation(IF_EQUAL, 6, 0, libc::ETH_P_ARP.cast_unsigned()),
-        operation(IF_EQUAL, 0, 6, libc::ETH_P_IPV6.cast_unsigned()),
-        operation(LOAD_BYTE, 0, 0, NEXT_HEADER),
-        operation(IF_EQUAL, 0, 4, libc::IPPROTO_ICMPV6.cast_unsigned()),
-        operation(LOAD_BYTE, 0, 0, IPV6_HEADER as u32),
-        operation(IF_EQUAL, 1, 0, SOLICITATION),
-        operation(IF_EQUAL, 0, 1, ADVERTISEMENT),
-        PASS,
-        DROP,
-    ]);
-    program
-}
-
-/// Parses a probe or an answer. An ordinary ARP request is neither: a real server of a direct-routing virtual server
-/// may send one from the VIP, although it does not answer for it.
-fn claim(frame: &Frame<'_>) -> Option<ReceivedClaim> {
-    const REPLY: [u8; 2] = libc::ARPOP_REPLY.to_be_bytes();
-    if i32::from(frame.ether_type) == libc::ETH_P_ARP {
-        let is_reply = frame.bytes.get(6..8)? == REPLY;
-        ReceivedClaim::from_arp(frame.bytes).filter(|received| is_reply || received.kind == ClaimKind::Probe)
-    } else {
-        ReceivedClaim::from_na(frame.bytes.get(IPV6_HEADER..)?)
-    }
 }

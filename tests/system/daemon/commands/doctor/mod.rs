@@ -11,3 +11,4 @@ mod other_software;
 mod shared_file;
 mod side_effects;
 mod site;
+mod unicast_peers;

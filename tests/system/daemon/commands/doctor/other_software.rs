@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::site::{LIMIT, Site};
+use super::site::{LIMIT, Site, for_each};
 use crate::harness::protocol::Protocol::{V2, V3, V3Ipv6};
 
 const DIVERTED: &str = "replies-diverted";
@@ -61,7 +61,7 @@ fn a_vpn_or_container_network_that_takes_the_replies_is_reported() {
             "vpn0",
         ),
         (V3, add_bridge("br-0a1b2c3d4e5f", "10.0.0.193/26", "link eth0 type macvlan"), "br-0a1b2c3d4e5f"),
-        (V3, add_bridge("backend", "10.0.0.193/26", "type veth peer name guest"), "backend"),
+        (V3, add_bridge("br-app", "10.0.0.193/26", "type veth peer name guest"), "br-app"),
         (V3Ipv6, add_bridge("backend", "2001:db8::1:1/112", "type veth peer name guest"), "backend"),
     ] {
         let site = Site::new((protocol, &[]));
@@ -69,6 +69,22 @@ fn a_vpn_or_container_network_that_takes_the_replies_is_reported() {
         site.shell(1, &setup);
         site.expect(1, &[DIVERTED]).assert_mentions(&format!("leave by {interface} instead of eth0"));
     }
+}
+
+#[test]
+fn a_bridge_inside_the_lan_is_reported_on_a_backup_unless_a_route_overrides_it() {
+    for_each(&[(V3, &[]), (V3Ipv6, &[])], |site| {
+        let (address, halves) = if site.protocol == V3 {
+            ("10.0.0.193/26", "10.0.0.192/27 10.0.0.224/27")
+        } else {
+            ("2001:db8::1:1/112", "2001:db8::1:0/113 2001:db8::1:8000/113")
+        };
+        site.shell(2, &add_bridge("br-app", address, "type veth peer name guest"));
+        site.expect(2, &[DIVERTED]).assert_mentions("would leave by br-app");
+
+        site.shell(2, &format!("for half in {halves}; do ip route add $half dev eth0; done"));
+        site.expect(2, &[]);
+    });
 }
 
 #[test]

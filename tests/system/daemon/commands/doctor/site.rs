@@ -120,7 +120,13 @@ impl Site {
         assert!(waited.is_some(), "host {number} does not report {codes:?}: {}", report.json);
         let status = match codes {
             [] => 0,
-            ["adverts-would-be-dropped" | "subnet-route-displaced" | "replies-diverted" | "arp-flux"] => 1,
+            [
+                "adverts-would-be-dropped"
+                | "master-not-in-peers"
+                | "subnet-route-displaced"
+                | "replies-diverted"
+                | "arp-flux",
+            ] => 1,
             _ => 2,
         };
         assert_eq!(report.status, Some(status), "{}", report.json);
