@@ -19,6 +19,9 @@ from ssh import install_ssh_server
 BACKENDS = ["192.0.2.11", "192.0.2.12"]
 DIRECTORY = "/root/pair"
 CONFIGURATION = "/etc/keepalived/keepalived.conf"
+# The DNSSEC trust anchor of the root zone, and the unsigned zones that the upstream resolvers are asked for.
+ROOT_KEY = ". IN DS 20326 8 2 E06D44B80B8F1D39A95C0B0D7C65D08458E880409BBC683457104237C7F8EC8D"
+INTERNAL_ZONES = ["example.com", "example.org"]
 CLOSED_FIREWALL = """flush ruleset
 table inet filter {
     chain input {
@@ -77,6 +80,12 @@ DNS = Example("dns", service="unbound", instance="dns", backend=upstream_resolve
               reaches_backend=resolves_without_cache, clients=queries_during)
 
 
+def install_trust_anchor(node):
+    """Does what unbound's first start does on Debian. The key is in dns-root-data, which the host may lack."""
+    node.run(f"mkdir -p /usr/share/dns; cd /usr/share/dns; [ -e root.key ] || echo '{ROOT_KEY}' > root.key")
+    node.run("/usr/libexec/unbound-helper root_trust_anchor_update")
+
+
 class PairNode(Balancer):
     """A machine with the packages and a copy of the example. `firewall` is nftables, ufw or firewalld."""
 
@@ -87,8 +96,8 @@ class PairNode(Balancer):
         self.firewall = firewall
         node.run(f"echo {name} > /etc/hostname; echo 127.0.0.1 localhost {name} > /etc/hosts")
         node.run("rm -rf /etc/keepalived /var/lib/vrrpd /usr/sbin/policy-rc.d")
-        # The test's upstream resolvers have no DNSSEC keys.
-        node.run("rm -f /etc/unbound/unbound.conf.d/root-auto-trust-anchor-file.conf")
+        if example is DNS:
+            install_trust_anchor(node)
         # A crash of the service must last until the test repairs it.
         drop_ins = f"/etc/systemd/system/{example.service}.service.d"
         node.run(f"mkdir -p {drop_ins}; printf '[Service]\\nRestart=no\\n' > {drop_ins}/test.conf")
@@ -110,6 +119,10 @@ class PairNode(Balancer):
 
     def set_up(self):
         service, drop_in, nftables, configuration, start = self.example.commands("Setting up each node")
+        if self.example is DNS:
+            exemption = self.example.inline_command("echo 'server: domain-insecure:")
+            for zone in INTERNAL_ZONES:
+                self.run_in_copy(exemption.replace("corp.example", zone))
         self.run_in_copy(service + drop_in)
         self.open_firewall(nftables)
         self.run_in_copy(configuration + start)

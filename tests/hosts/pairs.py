@@ -14,6 +14,7 @@ import time
 from functools import partial
 
 import pair_events as events
+from dns_load import resolves_over_udp
 from example_pair import BACKENDS, CONFIGURATION, DIRECTORY, DNS, HAPROXY, NGINX, VIPS, booted_pair, running_pair
 from load import longest_outage
 from machine import REPOSITORY, VIP, expect, host, main, wait_for
@@ -62,6 +63,9 @@ def expect_quiet_logs(pair):
 def sample(example, nodes):
     with running_pair(example, nodes) as pair:
         expect_quiet_logs(pair)
+        if example is DNS:
+            answered = [resolves_over_udp(VIP, name) for name in ("www.example.org", "www.example.net")]
+            expect("only the exempted zones need no DNSSEC signatures", answered, [True, False])
         expect_probe_ends_outage(pair, events.master_loses_backends)
 
 
