@@ -129,6 +129,7 @@ impl DaemonView {
                     || self.verdict.as_ref().is_none_or(|verdict| verdict.message != problem.cause.message)
             }
             Problem::VipBlocked => !report.has_finding(Code::VipBlocked),
+            Problem::MasterNotInPeers => !report.has_finding(Code::MasterNotInPeers),
             Problem::VipMissing => !report.has_finding(Code::NoVip),
             // These have no effect on which node holds the VIPs.
             Problem::CheckDisabled | Problem::NotifyFailed | Problem::ResetUnavailable => false,
