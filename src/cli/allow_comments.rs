@@ -58,12 +58,12 @@ impl<'a> AllowComments<'a> {
             .into_iter()
             .chain(above)
             .flat_map(Comment::codes)
-            .any(|code| lint::selects(code, problem.code))
+            .any(|code| code == problem.code)
     }
 
     /// Whether a comment on this line, or on the line before, lists `code`.
     pub(super) fn allow_at(&mut self, file: &Arc<Path>, line: u32, code: &str) -> bool {
-        line != 0 && self.codes_at(file, line).any(|listed| lint::selects(listed, code))
+        line != 0 && self.codes_at(file, line).any(|listed| listed == code)
     }
 
     /// Returns the lints that comments allow in each top-level block of the configuration.

@@ -94,11 +94,6 @@ pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownC
     if code == failover::GROUP {
         return Ok(list_failover_group(terminal));
     }
-    if lint::RETIRED.contains(&code) {
-        let note =
-            "vrrpd no longer reports this warning. An option or comment that names the code has no effect.";
-        return Ok([heading("a retired lint"), prose(note)].join("\n"));
-    }
     if let Some(lint) = lint::find(code) {
         let example = format!("{}\n", lint.example);
         let mut paragraphs = vec![heading(lint.title), prose(lint.why), example, prose(lint.remedy)];

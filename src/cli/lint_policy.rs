@@ -40,7 +40,7 @@ impl LintPolicy {
     }
 
     pub(super) fn allows(&self, problem: &Problem) -> bool {
-        self.allowed.iter().any(|code| lint::selects(code, problem.code))
+        self.allowed.iter().any(|code| code == problem.code)
     }
 
     /// Whether a problem that is not suppressed fails the check: an error, or a denied warning.
@@ -54,7 +54,7 @@ fn denies(argument: &str, code: &str) -> bool {
     match argument {
         WARNINGS => code != EMPTY_INCLUDE,
         failover::GROUP => failover::contains(code),
-        _ => lint::selects(argument, code),
+        _ => argument == code,
     }
 }
 
@@ -70,7 +70,6 @@ fn parse_codes(
     for arg in args {
         codes.extend(arg.to_string_lossy().split(',').map(str::to_owned));
     }
-    codes.retain(|code| !lint::RETIRED.contains(&code.as_str()));
     match codes.iter().find(|code| valid().all(|other| other != *code)) {
         Some(code) => Err(UnknownCode { option, code: code.clone(), similar: nearest(code, valid()) }),
         None => Ok(codes),

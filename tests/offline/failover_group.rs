@@ -262,16 +262,15 @@ fn explain_lists_the_members() {
 }
 
 #[test]
-fn services_may_preempt_and_the_retired_code_is_still_accepted() {
+fn services_may_preempt_and_a_comment_with_an_unknown_code_is_ignored() {
     let services = Both(
         "virtual_server 192.0.2.101",
         "vrrp_service fs {\nagent /bin/true\n}\n# vrrpd: allow services-with-preemption\n\
          vrrp_takeover web {\nservices {\nfs\n}\n}\nvirtual_server 192.0.2.101",
     );
-    for option in ["--deny failover", "--deny services-with-preemption", "--allow services-with-preemption"] {
-        let output = run(services, &format!("check --cluster {option}"));
-        assert!(output.status.success() && output.stderr.is_empty(), "{option}: {output:?}");
-    }
+    let output = run(services, "check --cluster --deny failover");
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    assert_eq!(run(services, "check --allow services-with-preemption").status.code(), Some(2));
 }
 
 #[test]
@@ -292,15 +291,11 @@ fn the_comment_that_a_message_names_for_a_script_that_stops_the_daemon_works_on_
 }
 
 #[test]
-fn a_code_that_was_split_off_is_allowed_by_the_code_that_it_had_before() {
+fn a_code_does_not_allow_a_related_code() {
     let slow = Both("interval 2", "interval 2000");
-    assert_eq!(check(slow).status.code(), Some(5));
-    assert!(run(slow, "check --deny failover --allow check-outlives-failover").status.success());
+    assert_eq!(run(slow, "check --deny failover --allow check-outlives-failover").status.code(), Some(5));
 
-    assert_eq!(check(Backup("advert_int 1", "track_interface {\neth1\n}")).status.code(), Some(5));
-    assert!(
-        check(Backup("advert_int 1", "track_interface { # vrrpd: allow checks-differ\neth1\n}"))
-            .status
-            .success()
-    );
+    let unchecked_master = Backup("advert_int 1", "track_interface { # vrrpd: allow checks-differ\neth1\n}");
+    assert_eq!(check(unchecked_master).status.code(), Some(5));
+    assert!(run(unchecked_master, "check --cluster").status.success());
 }

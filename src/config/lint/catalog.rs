@@ -115,7 +115,7 @@ pub static ALL: &[Lint] = &[
         title: "a health check needs more than 3 minutes to detect a failure",
         why: "Clients get no answer until the check has failed. `interval` and `delay_loop` are in seconds, not in \
               milliseconds. A slow script beside a faster check is exempt, unless its `interval` is a multiple of \
-              500. `check-outlives-failover` also selects this code.",
+              500.",
         example: "vrrp_script chk { interval 2000 ... }",
         remedy: "Lower `interval`, `fall` or `delay_loop`.",
     },
@@ -167,8 +167,7 @@ pub static ALL: &[Lint] = &[
         code: "client-probe-of-other-vip",
         title: "a client probe probes the VIP of another instance",
         why: "That VIP can be on another node, so its answer shows nothing about this instance. vrrpd does not run \
-              the line, and it verifies no move. The VIPs of one sync group are exempt. `client-probe-not-of-vip` \
-              also selects this code.",
+              the line, and it verifies no move. The VIPs of one sync group are exempt.",
         example: "vrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } ... }\nvrrp_instance web2 { client_probe tcp 10.0.0.100:80 ... }      # a copy of web",
         remedy: "Probe one of the instance's own VIPs.",
     },
@@ -289,8 +288,7 @@ pub static ALL: &[Lint] = &[
         code: "master-without-check",
         title: "the master lacks a health check that a backup has",
         why: "The node with the highest priority keeps the VIPs when the tracked script, process, file, interface \
-              or BFD session fails. With `nopreempt`, this applies to every node. `checks-differ` also selects \
-              this code.",
+              or BFD session fails. With `nopreempt`, this applies to every node.",
         example: "a.conf: vrrp_instance web { priority 150 ... }\nb.conf: vrrp_instance web { priority 100 track_script { haproxy } ... }",
         remedy: "Track the same objects on every node.",
     },
@@ -614,8 +612,7 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "unused-check",
         title: "a spare `vrrp_script` is not tracked",
-        why: "The script never runs. Every instance has another check, so this one is probably left over. \
-              `untracked-check` also selects this code.",
+        why: "The script never runs. Every instance has another check, so this one is probably left over.",
         example: "vrrp_script old { ... }\nvrrp_instance web { track_script { haproxy } ... }",
         remedy: "Remove the script, or add it to a `track_script` block.",
     },

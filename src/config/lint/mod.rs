@@ -50,9 +50,6 @@ use self::health_checks::HealthChecks;
 /// The code of [`nothing_to_run`].
 pub const NOTHING_TO_RUN: &str = "nothing-to-run";
 
-/// The codes that an earlier version has reported. `--allow` and `--deny` accept them, and they select nothing.
-pub const RETIRED: &[&str] = &["services-with-preemption"];
-
 /// Returns the documentation of every lint code and problem code, lints first. [`Lint::title`] is a one-line summary.
 pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
     ALL.iter().chain(READING)
@@ -63,22 +60,9 @@ pub fn find(code: &str) -> Option<&'static Lint> {
     all().find(|lint| lint.code == code)
 }
 
-/// Whether `selector`, from `--allow`, `--deny` or a comment, applies to a problem with `code`. A code that was split off
-/// another is also selected by that one, with which version 1.2.0 reports its problems.
-pub fn selects(selector: &str, code: &str) -> bool {
-    const SPLIT_OFF: &[(&str, &str)] = &[
-        ("check-outlives-failover", "check-too-slow"),
-        ("checks-differ", "master-without-check"),
-        ("client-probe-not-of-vip", "client-probe-of-other-vip"),
-        (UNTRACKED_CHECK, UNUSED_CHECK),
-    ];
-    selector == code || SPLIT_OFF.contains(&(selector, code))
-}
-
 /// Whether a comment in the block that `finding` refers to allows it.
 pub fn is_allowed(model: &Model, finding: &Finding) -> bool {
-    let mut comments = model.allowed_lints.iter();
-    comments.any(|(selector, blocks)| selects(selector, finding.code) && blocks.contains(&finding.name))
+    model.allowed_lints.get(finding.code).is_some_and(|blocks| blocks.contains(&finding.name))
 }
 
 /// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.
