@@ -78,6 +78,16 @@ impl<'a> AllowComments<'a> {
         allowed
     }
 
+    /// Like [`Self::by_block`], but faster for a configuration without comments. `sources` are the files that `request`
+    /// has read.
+    pub(crate) fn allowed_lints(&mut self, request: &Request<'_>, sources: &Sources) -> AllowedLints {
+        // The outline parses the whole configuration again.
+        if sources.files().all(|file| self.of_file(&file.into()).is_empty()) {
+            return AllowedLints::new();
+        }
+        self.by_block(request)
+    }
+
     fn codes_at(&mut self, file: &Arc<Path>, line: u32) -> impl Iterator<Item = &str> {
         let comments = self.of_file(file);
         let nearby = [line, line.saturating_sub(1)].into_iter().filter_map(move |line| comments.get(&line));
@@ -87,18 +97,6 @@ impl<'a> AllowComments<'a> {
     fn of_file(&mut self, file: &Arc<Path>) -> &HashMap<u32, Comment> {
         self.by_file.entry(file.clone()).or_insert_with(|| comments_in(file, self.source))
     }
-}
-
-/// Returns the lints that comments allow in each top-level block. `sources` are the files that `request` has read.
-pub(crate) fn allowed_lints(request: &Request<'_>, sources: &Sources) -> AllowedLints {
-    let source = FileSource::default();
-    let by_file = sources.files().map(|file| (file.into(), comments_in(file, &source))).collect();
-    let mut comments = AllowComments { source: &source, by_file };
-    // The outline parses the whole configuration again.
-    if comments.by_file.values().all(HashMap::is_empty) {
-        return AllowedLints::new();
-    }
-    comments.by_block(request)
 }
 
 fn comments_in(path: &Path, source: &FileSource) -> HashMap<u32, Comment> {

@@ -38,7 +38,7 @@ mod subcommand;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use allow_comments::{AllowComments, allowed_lints};
+pub(crate) use allow_comments::AllowComments;
 pub(crate) use check::invalid_patterns;
 pub use check::{check_cluster, check_config, config_test};
 pub use command::run_command;

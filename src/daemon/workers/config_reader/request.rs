@@ -22,7 +22,7 @@ use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
 use super::result::{Message, ReadResult, Refusal, UnusableConfig};
-use crate::cli::{AllowComments, MessageFormat, Options, allowed_lints, render_problems};
+use crate::cli::{AllowComments, MessageFormat, Options, render_problems};
 use crate::daemon::ipc::config_errors::{ConfigErrors, ErrorBaseline};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::privileges::Privileges;
@@ -181,7 +181,9 @@ impl ReadRequest {
         let mut messages = reading.diagnostics().map(Message::of).collect();
         let sources = reading.sources().clone();
         let mut errors = ConfigErrors::of(&reading, kernel::now());
-        errors.add_lints(&reading.problems, &mut AllowComments::new(&FileSource::default()));
+        let files = FileSource::default();
+        let mut comments = AllowComments::new(&files);
+        errors.add_lints(&reading.problems, &mut comments);
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
@@ -194,7 +196,7 @@ impl ReadRequest {
         };
         let mut model = self.command_line.apply_overrides(model);
         if refusal.is_none() {
-            model.allowed_lints = allowed_lints(&self.command_line.request(), &sources);
+            model.allowed_lints = comments.allowed_lints(&self.command_line.request(), &sources);
         }
         messages.extend(resolve_control_group(&mut model.global).map(Message::warning));
         ReadResult::new(model, servers, refusal, messages, errors, sources)
