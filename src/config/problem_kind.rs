@@ -308,7 +308,7 @@ pub enum ProblemKind {
         /// Message text that explains which setting is ignored and why.
         what: String,
     },
-    /// The command of a health check does not test what its author meant, because it lacks quotes or a shell.
+    /// The command of a health check or another script does not do what its author meant, because it lacks quotes or a shell.
     #[error("`{keyword}` {what}")]
     BrokenCommand {
         /// The keyword that has the command.

@@ -218,10 +218,53 @@ fn a_command_belongs_to_the_group_only_if_its_exit_status_changes() {
         (r#""/usr/bin/killall" -0 haproxy"#, true),
         (r#""/usr/bin/test -f /etc/down && exit 1 || exit 0""#, true),
         (r#""/usr/bin/check || exit 0""#, true),
+        (r#""/usr/bin/check >/dev/null; /usr/bin/other""#, true),
         (r#""/usr/bin/ss -lnt 2>/dev/null | grep :80""#, true),
         ("\u{201c}/usr/bin/check\u{201d}", true),
     ] {
         assert_eq!(!check(Both(SCRIPT, command)).status.success(), is_broken, "{command}");
+    }
+}
+
+#[test]
+fn a_notify_command_that_runs_only_in_part_belongs_to_the_group() {
+    for (command, is_broken) in [
+        (r#""/opt/a start && /opt/b start""#, true),
+        (r#""/opt/a start || /opt/b start""#, true),
+        (r#""/opt/a start; /opt/b start""#, true),
+        (r#""/opt/a start & /opt/b start""#, true),
+        (r#""/opt/a start > /dev/null; /opt/b start""#, true),
+        (r#""/opt/a start 2>&1|logger""#, true),
+        (r#""/opt/a $(hostname)""#, true),
+        (r#""/opt/a `hostname`""#, true),
+        (r#""/bin/echo MASTER > /run/state""#, true),
+        ("/opt/a && /opt/b", true),
+        ("/opt/a start", true),
+        ("\"/opt/a \u{2013}v\"", true),
+        (r#""/opt/a start > /dev/null 2>&1""#, false),
+        (r#""/opt/a start >> /var/log/a.log &""#, false),
+        (r#""/opt/a 'x && y' http://192.0.2.1/?a=1&b=2" root root"#, false),
+        (r#""/bin/sh -c '/opt/a start && /opt/b start'""#, false),
+    ] {
+        let edit = Both("advert_int 1", format!("notify_master {command}").leak());
+        assert_eq!(!check(edit).status.success(), is_broken, "{command}");
+        assert!(run(edit, "check --cluster").status.success(), "{command}");
+    }
+}
+
+#[test]
+fn every_keyword_with_a_command_reports_shell_syntax() {
+    for (place, keyword) in [
+        ("enable_script_security", "startup_script"),
+        ("enable_script_security", "notify_alert"),
+        ("advert_int 1", "notify"),
+        ("advert_int 1", "notify_deleted"),
+        ("lb_algo rr", "quorum_up"),
+        ("real_server 10.0.0.2 443 {", "notify_down"),
+    ] {
+        let edit = Both(place, format!("{place}\n{keyword} \"/opt/a && /opt/b\"").leak());
+        assert_eq!(run(edit, "check --deny broken-command").status.code(), Some(5), "{keyword}");
+        assert!(run(edit, "check").status.success(), "{keyword}");
     }
 }
 

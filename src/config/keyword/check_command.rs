@@ -1,14 +1,36 @@
-//! Reports the mistakes in the command of a health check, and tells those that defeat the check from harmless ones.
+//! Reports the mistakes in the command of a health check or another script, and tells those that defeat the command from
+//! harmless ones.
+
+use vrrpd_host::script::file_name;
+use vrrpd_model::config::Account;
 
 use super::line::Line;
-use super::script::{command_line, find_shell_syntax};
-use super::shell_syntax::shell_syntax;
+use super::script::{command_line, find_shell_syntax, looks_like_argument};
+use super::shell_syntax::{ShellSyntax, shell_syntax};
 use crate::problem_kind::ProblemKind;
 use crate::source::lookalike_in_command;
 
 /// Reports the mistakes in a `script` or `misc_path` line. Returns whether it certainly has shell syntax.
 pub(super) fn examine(line: &mut Line<'_, '_>) -> bool {
     report_dropped_arguments(line);
+    examine_command_line(line)
+}
+
+/// Reports the mistakes in the line of a script that is no health check. `account` is the user that follows the command.
+pub(super) fn examine_script(line: &mut Line<'_, '_>, account: Option<&Account>) {
+    // On a real host, the account has been looked up.
+    if !line.context.host.is_real() && account.is_some_and(looks_like_argument) {
+        let what = "runs its script as the user that the second word names; put a command with arguments in double quotes";
+        line.report(
+            line.rest().position,
+            ProblemKind::BrokenCommand { keyword: line.keyword, what: what.to_owned() },
+        );
+    }
+    examine_command_line(line);
+}
+
+/// Reports lookalike characters and shell syntax. Returns whether the command certainly has shell syntax.
+fn examine_command_line(line: &mut Line<'_, '_>) -> bool {
     let rest = line.rest();
     let Some(command) = command_line(rest) else { return false };
     if let Some(found) = lookalike_in_command(&command) {
@@ -23,9 +45,7 @@ pub(super) fn examine(line: &mut Line<'_, '_>) -> bool {
     // `<FILE` tests whether the file is readable.
     let is_file_test = line.keyword == "script" && command.starts_with('<');
     let Some(syntax) = find_shell_syntax(rest).filter(|_| !is_file_test) else { return false };
-    let words: Vec<&str> = command.split_whitespace().collect();
-    let needs_shell = shell_syntax(&essential_words(&words).join(" ")).filter(|found| found.changes_result());
-    match needs_shell {
+    match essential_syntax(&command) {
         Some(found) => {
             line.report(
                 rest.position,
@@ -35,6 +55,17 @@ pub(super) fn examine(line: &mut Line<'_, '_>) -> bool {
         None => line.warn(rest.position, syntax.warning()),
     }
     syntax.sure
+}
+
+/// Finds the shell syntax without which a command does not do what its author meant.
+fn essential_syntax(command: &str) -> Option<ShellSyntax> {
+    let words: Vec<&str> = command.split_whitespace().collect();
+    // The output of these programs is their only effect.
+    let only_prints = words.first().is_some_and(|program| matches!(file_name(program), "echo" | "printf"));
+    if only_prints && !command.contains("/dev/null") {
+        return shell_syntax(command).filter(|found| found.sure);
+    }
+    shell_syntax(&essential_words(&words).join(" ")).filter(ShellSyntax::changes_result)
 }
 
 /// The command line is one word, so arguments outside its quotes are dropped.
@@ -55,7 +86,8 @@ fn report_dropped_arguments(line: &mut Line<'_, '_>) {
     }
 }
 
-/// Returns `words` without what leaves the exit status of a command unchanged: redirections, and a trailing `exit`.
+/// Returns `words` without what leaves the exit status of a command unchanged: redirections, and a trailing `exit`, `;`
+/// or `&`.
 fn essential_words<'w>(words: &[&'w str]) -> Vec<&'w str> {
     let mut kept = Vec::new();
     let mut rest = without_trailing_exit(words).iter().copied();
@@ -63,13 +95,18 @@ fn essential_words<'w>(words: &[&'w str]) -> Vec<&'w str> {
         let operator = word.trim_start_matches(|c: char| c.is_ascii_digit() || c == '&');
         if !operator.starts_with(['<', '>']) {
             kept.push(word);
-        } else if operator.trim_start_matches(['<', '>']).is_empty() {
-            // The file is the next word.
-            rest.next();
+            continue;
         }
+
+        let file = match operator.trim_start_matches(['<', '>', '&']) {
+            "" => rest.next().unwrap_or_default(),
+            file => file,
+        };
+        // Another command may follow without a space, as in `2>&1|logger`.
+        kept.extend(file.find([';', '|', '&']).map(|start| &file[start..]));
     }
     if let Some(last) = kept.last_mut() {
-        *last = last.trim_end_matches(';');
+        *last = last.trim_end_matches([';', '&']);
     }
     kept.retain(|word| !word.is_empty());
     kept

@@ -10,12 +10,11 @@ use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::IfName;
 
 use super::number::{decimal, integer, leading_integer};
-use super::script::{command, command_line, find_shell_syntax, looks_like_argument};
+use super::script::command;
 use crate::context::Context;
 use crate::draft::Located;
 use crate::enforcement::Enforcement;
 use crate::problem_kind::ProblemKind;
-use crate::source::lookalike_in_command;
 use crate::text::{Position, Word};
 use crate::tree::Statement;
 
@@ -255,7 +254,7 @@ impl<'l, 'c> Line<'l, 'c> {
         command(self.rest()).map_err(|_| expected(self.rest(), "a command with balanced quotes"))
     }
 
-    /// Parses and checks the command of a script. Returns `None` if it is empty or the user does not exist.
+    /// Parses the command of a script. Returns `None` if it is empty or the user does not exist.
     pub(super) fn script(&mut self) -> Result<Option<Located<Command>>, Rejected> {
         let rest = &self.statement.rest;
         if rest.is_empty() {
@@ -279,25 +278,7 @@ impl<'l, 'c> Line<'l, 'c> {
             self.report(rest.position, ProblemKind::Script { path, why, noted });
             return Ok(None);
         }
-        // On a real host, the account has been looked up.
-        if !self.context.host.is_real() && made.account.as_ref().is_some_and(looks_like_argument) {
-            let what = "runs its script as the user that the second word names; put a command with arguments in \
-                        double quotes";
-            self.warn(rest.position, what);
-        }
-        self.examine_command();
         Ok(Some(Located::new(made, rest.position)))
-    }
-
-    /// Warns about shell syntax and lookalike characters in the command line of a script that is no health check.
-    fn examine_command(&mut self) {
-        let rest = &self.statement.rest;
-        if let Some(syntax) = find_shell_syntax(rest) {
-            self.warn(rest.position, syntax.warning());
-        }
-        if let Some(found) = command_line(rest).as_deref().and_then(lookalike_in_command) {
-            self.report(rest.position, ProblemKind::Lookalike { what: found.what });
-        }
     }
 
     /// Whether a weight is followed by `reverse`.

@@ -117,7 +117,12 @@ pub(super) fn looks_like_argument(account: &Account) -> bool {
     const ARGUMENTS: [&str; 9] =
         ["start", "stop", "restart", "reload", "master", "fault", "MASTER", "BACKUP", "FAULT"];
     let user = account.user.as_str();
-    user.starts_with('-') || user.contains('/') || ARGUMENTS.contains(&user)
+    let has_operator = |word: &str| word.contains(['&', '|', ';', '<', '>']);
+    user.starts_with('-')
+        || user.contains('/')
+        || ARGUMENTS.contains(&user)
+        || has_operator(user)
+        || account.group.as_deref().is_some_and(has_operator)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ pub(super) struct ShellSyntax {
 impl ShellSyntax {
     /// Whether a command needs a shell for this operator to produce the exit status that its author meant.
     pub(super) fn changes_result(&self) -> bool {
-        self.sure && !matches!(self.found.as_str(), "<" | ">" | "&")
+        self.sure && !matches!(self.found.as_str(), "<" | ">")
     }
 
     pub(super) fn warning(&self) -> String {

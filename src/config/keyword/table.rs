@@ -7,6 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::Command;
 use vrrpd_model::text::nearest;
 
+use super::check_command;
 use super::line::{Line, LineResult, Rejected};
 use super::quoting::Quoting;
 use super::script_kind::ScriptKind;
@@ -288,7 +289,13 @@ impl<D> Keyword<D> {
             Syntax::Number { low, high, set } => set(draft, line.number(*low, *high)?),
             Syntax::Seconds(parse, set) => set(draft, parse(&mut line)?),
             Syntax::Words(set) => set(draft, &mut line)?,
-            Syntax::Script(set) => set(draft, line.script()?.map(Box::new)),
+            Syntax::Script(set) => {
+                let script = line.script()?;
+                if let Some(script) = &script {
+                    check_command::examine_script(&mut line, script.value.account.as_ref());
+                }
+                set(draft, script.map(Box::new));
+            }
             Syntax::Entries(set) => entries(*set, statement, draft, &mut line),
             Syntax::Block(table) => table.apply(statement.children(), draft, seen, context),
             Syntax::Opens(_, open) | Syntax::OpensEntries(open) => open(draft, statement, context),

@@ -29,9 +29,9 @@ pub static READING: &[Lint] = &[
     },
     Lint {
         code: "broken-command",
-        title: "a health check's command lacks quotes or a shell",
-        why: "Arguments outside the quotes are dropped, and no shell interprets `|` or `&&`. The check then always fails, \
-              so that no node holds the VIP, or always passes.",
+        title: "a script's command lacks quotes or a shell",
+        why: "Arguments outside the quotes are dropped, and no shell interprets `|` or `&&`. A health check then always \
+              fails or always passes. Of a notify script, only the first command runs.",
         example: "vrrp_script web { script /usr/bin/pgrep nginx }",
         remedy: "Put the whole command in double quotes. If it needs a shell, write `\"/bin/sh -c '...'\"`.",
     },
@@ -220,9 +220,9 @@ pub static READING: &[Lint] = &[
     },
     Lint {
         code: "odd-character-in-command",
-        title: "a health check's command has a character that resembles an ASCII character",
-        why: "The program receives a no-break space, a dash or a typographic quote as part of an argument. The check then \
-              always fails or always passes.",
+        title: "a script's command has a character that resembles an ASCII character",
+        why: "The program receives a no-break space, a dash or a typographic quote as part of an argument. A health check \
+              then always fails or always passes.",
         example: "vrrp_script web { script \"/usr/bin/killall \u{2013}0 haproxy\" }     # an en dash",
         remedy: "Type the command again, instead of pasting it.",
     },
