@@ -414,7 +414,8 @@ pub enum ProblemKind {
     /// Scripts run without `enable_script_security`.
     #[error(
         "scripts are configured without `enable_script_security`; add both `script_user USER` and \
-         `enable_script_security` at the top of `global_defs`"
+         `enable_script_security` at the top of `global_defs`. Commands such as `killall -0` and `systemctl start` \
+         need the user `root`"
     )]
     NoScriptSecurity,
     /// A file that contains a secret is readable by users other than its owner.

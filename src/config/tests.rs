@@ -491,7 +491,7 @@ fn scripts_that_cannot_run_are_left_out_with_their_uses() {
     k.conf:14:1: error: vrrp_script `who` is not defined before this line
     k.conf:16:8: warning: script `/gone` does not exist; it is disabled
     k.conf:17:15: warning: script `/bin/check` runs as user `who`, which does not exist; it is disabled
-    k.conf:18:13: warning: scripts are configured without `enable_script_security`; add both `script_user USER` and `enable_script_security` at the top of `global_defs`
+    k.conf:18:13: warning: scripts are configured without `enable_script_security`; add both `script_user USER` and `enable_script_security` at the top of `global_defs`. Commands such as `killall -0` and `systemctl start` need the user `root`
     ");
     assert_eq!(reading.exit_status(), 6);
     let made = reading.for_start().unwrap();

@@ -55,7 +55,7 @@ pub static ALL: &[Lint] = &[
         code: "check-cannot-pass",
         title: "a health check fails even if the service runs",
         why: "The process name is a misspelling of `haproxy`, `nginx` or `pgbouncer`, or the check runs `killall \
-              -0` as a user that may not signal the server. `--cluster` also reports `/bin/false`.",
+              -0`, `pkill -0` or `kill -0` as a `user` or `script_user` that may not signal the server. `--cluster` also reports `/bin/false`.",
         example: "vrrp_script chk { script \"/usr/bin/pidof haprxy\" }",
         remedy: "Correct the name. Use `pidof`, which needs no privileges.",
     },

@@ -1,6 +1,8 @@
 //! Lints for health checks whose result does not follow the state of the service.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_host::Identity;
+use vrrpd_host::script::file_name;
 use vrrpd_model::config::{Model, Test, TrackProcess, VrrpInstance};
 use vrrpd_model::text::{nearest, seconds};
 
@@ -31,9 +33,10 @@ pub(super) fn lint(model: &Model, checks: &HealthChecks<'_>, found: &mut Vec<Fin
         if let Some(server) = script.process.as_deref().and_then(misspelled_server) {
             add("check-cannot-pass", misspelling_text(name, server));
         }
-        if lacks_permission(script) {
+        if let Some(user) = user_without_permission(script, model) {
             let text = format!(
-                "the `user` of `{name}` may not signal other users' processes, so it never succeeds; use `pidof`"
+                "`{name}` runs as `{user}`, which may not signal other users' processes, so it never succeeds; use \
+                 `pidof`, or add `user root` to the block"
             );
             add("check-cannot-pass", text);
         }
@@ -86,14 +89,28 @@ fn lint_processes(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Whether the script signals a common server as a user that the server does not run as.
-fn lacks_permission(script: &Script<'_>) -> bool {
-    let Test::Run(command) = &script.settings.test else { return false };
-    let Some(account) = &command.account else { return false };
-    // The workers of nginx run as `nobody` by default.
-    matches!(account.user.as_str(), "nobody" | "keepalived_script")
-        && script.server.is_some_and(|server| server != "nginx")
-        && CommandLine::new(&command.argv).sends_null_signal()
+/// Returns the script's user, if the script signals a common server that does not run as that user.
+fn user_without_permission<'m>(script: &Script<'m>, model: &'m Model) -> Option<&'m str> {
+    /// Servers whose workers run as `nobody` in some builds. One permitted signal is enough for `killall` and `pkill`.
+    const WITH_WORKERS_OF_NOBODY: [&str; 2] = ["nginx", "squid"];
+
+    let Test::Run(command) = &script.settings.test else { return None };
+    let user = command.account.as_ref().or(model.global.script_user.as_ref())?.user.as_str();
+    let words = CommandLine::new(&command.argv).null_signal_command()?;
+    // `kill` gets the main process from a PID file.
+    let signals_workers = file_name(words.first()?) != "kill";
+    let server = if signals_workers {
+        words.iter().find_map(|word| named_server(word).or((word == "sshd").then_some("sshd")))?
+    } else {
+        script.server?
+    };
+
+    let is_denied = match user {
+        "nobody" => !(signals_workers && WITH_WORKERS_OF_NOBODY.contains(&server)),
+        Identity::DEFAULT_USER => true,
+        _ => false,
+    };
+    is_denied.then_some(user)
 }
 
 fn why_it_cannot_fail(script: &Script<'_>, tracked_files: &FxHashSet<&str>) -> Option<String> {

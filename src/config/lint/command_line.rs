@@ -94,9 +94,14 @@ impl<'m> CommandLine<'m> {
         matches!(file_name(program), "killall" | "pkill") && !arguments.iter().any(selects_signal)
     }
 
-    /// Whether the command tests a process with the signal 0, which needs the permission to signal it.
-    pub(super) fn sends_null_signal(self) -> bool {
-        matches!(self.program(), "killall" | "pkill") && self.argv.iter().any(|word| word == "-0")
+    /// Returns the words of the command that tests a process with the signal 0, if the whole command line fails with it.
+    pub(super) fn null_signal_command(self) -> Option<Vec<String>> {
+        let candidates = match self.shell_text() {
+            Some(text) if fails_with_any_command(text) => commands(self.argv),
+            Some(_) => return None,
+            None => vec![self.argv.to_vec()],
+        };
+        candidates.into_iter().find(|words| sends_null_signal(words))
     }
 
     /// Returns the name of the process or systemd unit whose presence the command tests.
@@ -120,6 +125,32 @@ impl<'m> CommandLine<'m> {
         };
         Some(service.trim_end_matches(".service"))
     }
+}
+
+fn sends_null_signal(words: &[String]) -> bool {
+    let [program, arguments @ ..] = words else { return false };
+    let program = file_name(program);
+    // For `pkill`, `-s 0` selects a session.
+    let has_short_option = program != "pkill";
+    let is_null_option =
+        |word: &String| matches!(word.as_str(), "-0" | "--signal=0") || (has_short_option && word == "-s0");
+    let is_null_pair =
+        |pair: &[String]| pair[1] == "0" && (pair[0] == "--signal" || (has_short_option && pair[0] == "-s"));
+
+    matches!(program, "killall" | "pkill" | "kill")
+        && (arguments.iter().any(is_null_option) || arguments.windows(2).any(is_null_pair))
+}
+
+/// Whether a shell command is a chain with `&&`, which only `|| exit` with a failing status may follow.
+fn fails_with_any_command(text: &str) -> bool {
+    let text = text.trim().trim_end_matches(';');
+    let (chain, otherwise) = text.split_once("||").unwrap_or((text, "exit"));
+    let keeps_failure = match otherwise.split_whitespace().collect::<Vec<_>>()[..] {
+        ["exit"] => true,
+        ["exit", status] => status != "0",
+        _ => false,
+    };
+    keeps_failure && !chain.contains([';', '|', '!'])
 }
 
 /// Moves the split before the last command if it has landed in a redirection such as `2>&1`.

@@ -194,7 +194,8 @@ pub static READING: &[Lint] = &[
         why: "A user who can modify a script that runs as root can gain root privileges. keepalived prints the \
               same warning.",
         example: "vrrp_script chk { script /usr/local/bin/check.sh }",
-        remedy: "Set `script_user` and `enable_script_security` in `global_defs`.",
+        remedy: "Set `script_user` and `enable_script_security` in `global_defs`. Test each script as that user first: \
+              commands such as `killall -0` and `systemctl start` need `root`.",
     },
     Lint {
         code: "not-supported-yet",

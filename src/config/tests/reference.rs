@@ -8,7 +8,7 @@ fn global_scripts_are_validated_like_the_others() {
     let (reading, problems) =
         on_fake_host(&global("startup_script /bin/check\nshutdown_script /bin/check who"));
     insta::assert_snapshot!(problems, @r"
-    k.conf:2:16: warning: scripts are configured without `enable_script_security`; add both `script_user USER` and `enable_script_security` at the top of `global_defs`
+    k.conf:2:16: warning: scripts are configured without `enable_script_security`; add both `script_user USER` and `enable_script_security` at the top of `global_defs`. Commands such as `killall -0` and `systemctl start` need the user `root`
     k.conf:3:17: error: script `/bin/check` runs as user `who`, which does not exist; it is disabled
     ");
     assert_eq!(reading.exit_status(), 6);

@@ -247,6 +247,31 @@ fn the_command_line_of_a_check_is_examined() {
 }
 
 #[test]
+fn a_null_signal_is_reported_only_if_the_script_user_cannot_send_it() {
+    let mut wrong = Vec::new();
+    for (user, command, is_reported) in [
+        ("nobody", "/usr/bin/killall -0 haproxy", true),
+        ("nobody", "killall -s 0 sshd", true),
+        ("nobody", "pkill --signal 0 haproxy", true),
+        ("nobody", "/bin/sh -c 'pkill -0 haproxy >/dev/null 2>&1 && exit 0 || exit 1'", true),
+        ("nobody", "/bin/sh -c 'kill -0 $(cat /run/nginx.pid)'", true),
+        ("keepalived_script", "killall -0 nginx", true),
+        ("nobody", "killall -0 nginx", false),
+        ("nobody", "killall -0 application", false),
+        ("nobody", "sudo killall -0 haproxy", false),
+        ("nobody", "/bin/sh -c 'killall -0 haproxy || pidof haproxy'", false),
+        ("haproxy", "killall -0 haproxy", false),
+        ("root", "killall -0 haproxy", false),
+    ] {
+        let global = format!("global_defs {{%script_user {user}%}}%vrrp_script proxy");
+        let edits = [Both(COMMAND, command), Both("vrrp_script proxy", &global)];
+        wrong.extend(mismatch(if is_reported { "check-cannot-pass" } else { "" }, &edits));
+        wrong.extend(mismatch("", &[edits[0], edits[1], Both("interval 2", "user root")]));
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
 fn a_spare_script_is_reported_outside_the_group() {
     assert_eq!(all_codes(&[]), ["unused-check"].into());
 }
