@@ -4,7 +4,7 @@ use vrrpd_model::text::may_contain_arguments;
 
 use crate::disclosure::{Disclosure, is_keyword};
 use crate::enforcement::Enforcement;
-use crate::problem::{Classification, Problem};
+use crate::problem::{Classification, Problem, Severity};
 use crate::secrets::MASK;
 
 /// A configuration problem, with what may be shown of it.
@@ -63,10 +63,10 @@ impl<'r> ConfigDiagnostic<'r> {
 
     /// Formats the problem for the operator who runs `vrrpd reload`. Deployment tools record that output, so a
     /// message that is not public quotes only keywords and paths.
-    pub fn reply_line(&self) -> String {
+    pub fn reply_line(&self, severity: Severity) -> String {
         let problem = self.problem;
         if *self.disclosure == Disclosure::Message {
-            return problem.to_string();
+            return Problem { severity, ..problem.clone() }.to_string();
         }
 
         let line = problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line);
@@ -77,7 +77,7 @@ impl<'r> ConfigDiagnostic<'r> {
         }
 
         let suggestion = problem.suggestion.clone().filter(|word| !may_contain_arguments(word));
-        Problem { text: parts.join("`"), suggestion, ..problem.clone() }.to_string()
+        Problem { text: parts.join("`"), suggestion, severity, ..problem.clone() }.to_string()
     }
 }
 
@@ -92,7 +92,7 @@ fn may_be_secret(word: &str, line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Request, read};
+    use crate::{Request, Severity, read};
 
     /// Returns both forms of each problem on line 2 of `text`.
     fn messages(text: &str) -> String {
@@ -102,7 +102,7 @@ mod tests {
         let mut messages = Vec::new();
         for diagnostic in read(&Request::offline(file.path())).diagnostics() {
             if diagnostic.problem().line == 2 {
-                messages.extend([diagnostic.reply_line(), diagnostic.public_message()]);
+                messages.extend([diagnostic.reply_line(Severity::Error), diagnostic.public_message()]);
             }
         }
         messages.join("\n")

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use caps::Capability::{CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH, CAP_KILL, CAP_SYS_ADMIN};
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{FileSource, Fingerprint, ModelUpdate, Problem, Reading, read_update};
+use vrrpd_config::{FileSource, Fingerprint, ModelUpdate, Problem, Reading, Severity, read_update};
 use vrrpd_host::Access;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Model};
@@ -178,12 +178,12 @@ impl ReadRequest {
 
     fn evaluate(self, (reading, shortage): Parsed, before_lookups: impl FnOnce()) -> ReadResult {
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
-        let mut messages = reading.diagnostics().map(Message::of).collect();
         let sources = reading.sources().clone();
         let mut errors = ConfigErrors::of(&reading, kernel::now());
         let files = FileSource::default();
         let mut comments = AllowComments::new(&files);
         errors.add_lints(&reading.problems, &mut comments);
+        let mut messages = self.messages(&reading, &errors);
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
@@ -200,6 +200,23 @@ impl ReadRequest {
         }
         messages.extend(resolve_control_group(&mut model.global).map(Message::warning));
         ReadResult::new(model, servers, refusal, messages, errors, sources)
+    }
+
+    /// Returns one message for each problem. In a reload, a problem that `vrrpd check` only warns about is a warning too,
+    /// unless it can be a reason to reject the reload.
+    fn messages(&self, reading: &Reading<ModelUpdate>, errors: &ConfigErrors) -> Vec<Message> {
+        let has_new_errors =
+            self.known_errors.as_ref().is_some_and(|known| errors.added_by_edit(known).is_some());
+
+        let mut messages = Vec::new();
+        for diagnostic in reading.diagnostics() {
+            let problem = diagnostic.problem();
+            let may_reject = reading.is_fatal(problem) || (has_new_errors && diagnostic.rejects_reload());
+            let is_warning = self.is_reload() && !diagnostic.fails_check() && !may_reject;
+            messages
+                .push(Message::of(diagnostic, if is_warning { Severity::Warning } else { problem.severity }));
+        }
+        messages
     }
 
     /// Decides whether a parsed configuration is usable, and writes the `config_save_dir` copy and the
@@ -314,6 +331,34 @@ fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
 mod tests {
 
     use super::*;
+    use crate::cli::{ProgramName, parse};
+
+    /// Returns the messages of a reload that changes a `global_defs` block from `old` to `new`.
+    fn reply(old: &str, new: &str) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let options = parse(ProgramName::Vrrpd, ["-f".into(), OsString::from(file.path())]).unwrap().options;
+        let read = |lines: &str, request: ReadRequest| {
+            fs::write(file.path(), format!("global_defs {{\n{lines}\n}}\n")).unwrap();
+            request.read(|| {})
+        };
+
+        let running = read(old, ReadRequest::for_start(&options)).errors().baseline();
+        let reload = ReadRequest::for_reload(&options, None, 1, Vec::new()).with_known_errors(Some(running));
+        read(new, reload).reply_text()
+    }
+
+    #[test]
+    fn a_reload_calls_a_warning_of_the_check_an_error_only_if_it_rejects_the_reload() {
+        for (old, new, severity) in [
+            ("", "vrrp_garp_interval 0", ": warning: "),
+            ("vrrp_garp_master_repeat 0", "vrrp_garp_master_repeat 0\nrouter_id a", ": warning: "),
+            ("", "vrrp_garp_master_repeat 0", ": error: "),
+            ("vrrp_version 9", "vrrp_version 9", ": error: "),
+        ] {
+            let text = reply(old, new);
+            assert!(text.lines().count() == 1 && text.contains(severity), "{new}: {text}");
+        }
+    }
 
     #[test]
     fn only_a_file_that_was_written_just_now_is_waited_for() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
-use vrrpd_config::{BaseModel, ConfigDiagnostic, ServerUpdate, Sources};
+use vrrpd_config::{BaseModel, ConfigDiagnostic, Problem, ServerUpdate, Severity, Sources};
 use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
@@ -53,8 +53,9 @@ pub(super) struct Message {
 }
 
 impl Message {
-    pub(super) fn of(diagnostic: ConfigDiagnostic<'_>) -> Self {
-        Self { logged: diagnostic.problem().to_string(), reply: diagnostic.reply_line(), is_reason: false }
+    pub(super) fn of(diagnostic: ConfigDiagnostic<'_>, severity: Severity) -> Self {
+        let logged = Problem { severity, ..diagnostic.problem().clone() }.to_string();
+        Self { logged, reply: diagnostic.reply_line(severity), is_reason: false }
     }
 
     pub(super) fn warning(text: String) -> Self {
