@@ -13,14 +13,16 @@ const UNNAMED_NODE: &str = "the unnamed node";
 pub(super) struct ConfigNode<'a> {
     name: String,
     config_id: String,
+    /// Whether the node is read as with `-i`. That holds if the command line or an `@ID` condition names it.
+    has_explicit_id: bool,
     file: &'a Path,
     /// Whether other nodes use the same file, so that a problem must name its nodes.
     shares_file: bool,
 }
 
 impl<'a> ConfigNode<'a> {
-    pub(super) fn new(id: &str, file: &'a Path) -> Self {
-        Self { name: id.to_owned(), config_id: id.to_owned(), file, shares_file: false }
+    pub(super) fn new(id: &str, has_explicit_id: bool, file: &'a Path) -> Self {
+        Self { name: id.to_owned(), config_id: id.to_owned(), has_explicit_id, file, shares_file: false }
     }
 
     /// Returns one node for each of `files`.
@@ -28,7 +30,10 @@ impl<'a> ConfigNode<'a> {
         let mut nodes = Vec::new();
         for file in files {
             let users = files.iter().filter(|other| other.path().as_os_str() == file.path().as_os_str());
-            nodes.push(Self { shares_file: users.count() > 1, ..Self::new(file.name(), file.path()) });
+            nodes.push(Self {
+                shares_file: users.count() > 1,
+                ..Self::new(file.name(), file.has_explicit_name(), file.path())
+            });
         }
         nodes
     }
@@ -36,7 +41,7 @@ impl<'a> ConfigNode<'a> {
     /// Returns the node of a single file without `NAME=`. Such a file may describe the whole cluster.
     pub(super) fn of_only_file(files: &'a [NodeFile]) -> Option<Self> {
         match files {
-            [only] if !only.has_explicit_name() => Some(Self::new(only.name(), only.path())),
+            [only] if !only.has_explicit_name() => Some(Self::new(only.name(), false, only.path())),
             _ => None,
         }
     }
@@ -45,10 +50,10 @@ impl<'a> ConfigNode<'a> {
     pub(super) fn expand(&self, request: &Request<'_>, source: &FileSource) -> Result<Vec<Self>, TooManyIds> {
         let ids = config_ids(request, source)?;
         if ids.is_empty() {
-            return Ok(vec![Self::new(&self.config_id, self.file)]);
+            return Ok(vec![Self::new(&self.config_id, self.has_explicit_id, self.file)]);
         }
 
-        let sharing = |id: &str| Self { shares_file: true, ..Self::new(id, self.file) };
+        let sharing = |id: &str| Self { shares_file: true, ..Self::new(id, true, self.file) };
         let mut nodes: Vec<Self> = ids.iter().map(|id| sharing(id)).collect();
         if let [id] = &ids[..] {
             // The ID also replaces `$_INSTANCE`, so this node's own ID is the best choice.
@@ -56,6 +61,11 @@ impl<'a> ConfigNode<'a> {
             nodes.push(Self { config_id, ..sharing(UNNAMED_NODE) });
         }
         Ok(nodes)
+    }
+
+    /// Returns `request` with this node's ID.
+    pub(super) fn select<'r>(&'r self, request: Request<'r>) -> Request<'r> {
+        Request { config_id: &self.config_id, has_explicit_id: self.has_explicit_id, ..request }
     }
 
     pub(super) fn name(&self) -> &str {

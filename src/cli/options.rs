@@ -58,8 +58,6 @@ pub struct Options {
     pub lint_policy: LintPolicy,
     /// `--root`: the directory below which `--check-config` resolves absolute includes.
     pub root: Option<PathBuf>,
-    /// Whether `-i` was given, which limits `--check-config` to that node.
-    pub has_config_id: bool,
 }
 
 impl Options {
@@ -90,6 +88,7 @@ impl Options {
             default_file,
             config: ConfigOptions {
                 config_id: text(&flags.config_id).unwrap_or_else(node_name),
+                has_explicit_id: flags.config_id.is_some(),
                 strict_includes: flags.all_config,
                 vrrp_only: flags.vrrp_only,
                 without_vrrp: flags.check_only,
@@ -118,7 +117,6 @@ impl Options {
             message_format: flags.message_format.as_deref().and_then(MessageFormat::from_name),
             lint_policy: LintPolicy::default(),
             root: flags.root.as_ref().map(PathBuf::from),
-            has_config_id: flags.config_id.is_some(),
         }
     }
 
@@ -167,6 +165,8 @@ pub struct ConfigOptions {
     /// `-i`: the name that selects which conditional `@ID` lines of the configuration apply. Defaults to the
     /// host name up to its first dot.
     pub config_id: String,
+    /// Whether `-i` was given, which also limits `--check-config` to that node.
+    pub has_explicit_id: bool,
     /// `-e`: a missing include file is an error.
     pub strict_includes: bool,
     /// `-P`: run VRRP only, without virtual servers.
@@ -192,8 +192,16 @@ pub struct ConfigOptions {
 impl ConfigOptions {
     /// Returns the request to read `file` with these options.
     pub(crate) fn request<'a>(&'a self, file: &'a Path, level: Level) -> Request<'a> {
-        let Self { ref config_id, strict_includes, vrrp_only, .. } = *self;
-        Request { file, config_id, strict_includes, level, vrrp_only, namespace: self.namespace.as_deref() }
+        let Self { ref config_id, has_explicit_id, strict_includes, vrrp_only, .. } = *self;
+        Request {
+            file,
+            config_id,
+            has_explicit_id,
+            strict_includes,
+            level,
+            vrrp_only,
+            namespace: self.namespace.as_deref(),
+        }
     }
 }
 

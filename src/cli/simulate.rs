@@ -63,7 +63,7 @@ fn find_nodes<'f>(files: &'f [NodeFile], source: &FileSource) -> Result<Vec<Conf
 }
 
 fn request<'r>(node: &'r ConfigNode<'_>) -> Request<'r> {
-    Request { config_id: node.config_id(), ..Request::offline(node.file()) }
+    node.select(Request::offline(node.file()))
 }
 
 /// Reads a node's configuration. Ignored lines and includes are added to `warnings`, because the simulation does not

@@ -42,6 +42,7 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         default_file: None,
         config: ConfigOptions {
             config_id: "node".into(),
+            has_explicit_id: true,
             strict_includes: true,
             vrrp_only: true,
             without_vrrp: false,
@@ -70,7 +71,6 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         message_format: None,
         lint_policy: LintPolicy::default(),
         root: None,
-        has_config_id: true,
     };
     assert_eq!((parsed.action, parsed.options, parsed.warnings), (Action::Run, want, vec![]));
 }

@@ -19,6 +19,8 @@ pub struct Request<'a> {
     /// The node name that `@ID` conditions are compared with: `-i`, or else the host name up to its first
     /// dot.
     pub config_id: &'a str,
+    /// Whether `config_id` comes from `-i`. Only then does a bare `@` match, and `${_CONFIG_ID}` have a value.
+    pub has_explicit_id: bool,
     /// `-e`: every include that fails is an error.
     pub strict_includes: bool,
     /// Whether the configuration is also checked against this host's interfaces, users and scripts.
@@ -35,6 +37,7 @@ impl<'a> Request<'a> {
         Self {
             file,
             config_id: "",
+            has_explicit_id: false,
             strict_includes: false,
             level: Level::Offline,
             vrrp_only: false,

@@ -45,6 +45,7 @@ pub(super) fn request(file: &Path) -> Request<'_> {
     Request {
         file,
         config_id: "node1",
+        has_explicit_id: false,
         strict_includes: false,
         level: Level::Offline,
         vrrp_only: false,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
+use vrrpd_config::{Level, Request, read};
 use vrrpd_model::config::GlobalDefs;
 
 use super::process::pid_file;
@@ -16,10 +17,9 @@ use crate::cli::{Options, Outcome};
 /// Implements `--alive`: succeeds if the pid files of the supervisor and the VRRP process are locked and name
 /// running processes.
 ///
-/// The configuration is not read, because a half-written one must not fail the probe.
+/// Errors in the configuration are ignored, because a half-written one must not fail the probe.
 pub fn alive(options: &Options) -> Outcome {
-    let global = CommandLine::global_defs(options);
-    let paths = PidPaths::of_running(options, &global);
+    let paths = find_pid_files(options);
     for path in [&paths.daemon, &paths.worker] {
         if !pid_file::locked_pid(path).is_some_and(is_running) {
             return Outcome::failure(format!(
@@ -33,23 +33,43 @@ pub fn alive(options: &Options) -> Outcome {
 
 /// Returns the path of the running daemon's read-only control socket.
 pub fn control_socket(options: &Options) -> PathBuf {
-    PidPaths::of_running(options, &CommandLine::global_defs(options)).control_socket()
+    find_pid_files(options).control_socket()
 }
 
 /// Whether a daemon may be running although its control socket is missing, as with `control off`.
 pub fn may_be_running(options: &Options) -> bool {
-    let global = CommandLine::global_defs(options);
-    // The configuration is not read, and may have `use_pid_dir`.
-    let with_pid_dir = GlobalDefs { use_pid_dir: true, ..global.clone() };
-    [global, with_pid_dir].iter().any(|global| {
-        let pid_file = PidPaths::of_running(options, global).worker;
-        pid_file::is_locked(&pid_file) || pid_file::is_forbidden(&pid_file)
-    })
+    // The configuration may be unreadable for this user, and have `use_pid_dir`.
+    let with_pid_dir = GlobalDefs { use_pid_dir: true, ..CommandLine::global_defs(options) };
+    [find_pid_files(options), PidPaths::of_running(options, &with_pid_dir)].iter().any(may_be_in_use)
+}
+
+fn may_be_in_use(paths: &PidPaths) -> bool {
+    pid_file::is_locked(&paths.worker) || pid_file::is_forbidden(&paths.worker)
+}
+
+/// Returns the pid files that the command line selects. If no daemon uses those, it tries the ones that `use_pid_dir`
+/// selects.
+fn find_pid_files(options: &Options) -> PidPaths {
+    let selected = PidPaths::of_running(options, &CommandLine::global_defs(options));
+    if options.vrrp_pid_file.is_some() || may_be_in_use(&selected) {
+        return selected;
+    }
+    configured_pid_files(options).filter(may_be_in_use).unwrap_or(selected)
+}
+
+/// Reads the configuration, and returns its pid files if it has `use_pid_dir`.
+fn configured_pid_files(options: &Options) -> Option<PidPaths> {
+    let request = Request { vrrp_only: true, ..options.config.request(&options.file, Level::Offline) };
+    let global = read(&request).model?.global;
+    // `-s` selects a daemon that has this namespace, and may have another configuration.
+    let namespace = &options.config.namespace;
+    let is_selected = namespace.is_none() || *namespace == global.place.net_namespace;
+    (global.use_pid_dir && is_selected).then(|| PidPaths::of_running(options, &global))
 }
 
 /// Returns the pid of the running daemon's VRRP process.
 pub fn vrrp_pid(options: &Options) -> Option<i32> {
-    pid_file::locked_pid(&PidPaths::of_running(options, &CommandLine::global_defs(options)).worker)
+    pid_file::locked_pid(&find_pid_files(options).worker)
 }
 
 /// Returns the options with which the running daemon was started, with an absolute path for `-f`.

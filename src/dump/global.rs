@@ -87,6 +87,9 @@ fn write_process_options(page: &mut Page, process: &ProcessOptions) {
 }
 
 fn write_script_settings(page: &mut Page, global: &GlobalDefs) {
+    // keepalived 2.4.3 lacks these two lines, so their defaults are omitted.
+    page.top_level_if(global.supplementary_groups, "Set supplementary groups for all scripts");
+    page.top_level_if(global.strict_script_exec, "Treat script exec failures as script failures");
     page.top_level(format_args!("Script security {}", enabled(global.script_security)));
     let account = page.scripts().account(None);
     page.top_level(format_args!("Default script uid:gid {account}"));

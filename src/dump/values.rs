@@ -35,7 +35,8 @@ pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>)
     line.flag("autojoin", address.flags.autojoin);
     line.flag("no_track", address.no_track);
 
-    if address.prefix.family() == Family::V6 {
+    // The kernel ignores any other preferred lifetime of a permanent IPv4 address.
+    if address.prefix.family() == Family::V6 || address.preferred_lifetime == 0 {
         line.push(lifetime(address.preferred_lifetime));
     }
     line.into_text()

@@ -41,8 +41,9 @@ impl<'a> ConfigChecker<'a> {
     /// Checks each file separately.
     pub(super) fn check_files(mut self, files: &[PathBuf]) -> Report {
         for file in files {
-            let own = ConfigNode::new(&self.options.config.config_id, file);
-            let nodes = if self.options.has_config_id { vec![own] } else { self.expand(&own) };
+            let config = &self.options.config;
+            let own = ConfigNode::new(&config.config_id, config.has_explicit_id, file);
+            let nodes = if config.has_explicit_id { vec![own] } else { self.expand(&own) };
             for node in nodes {
                 let NodeResult { status, problems, .. } = self.check_node(&node);
                 // Unlike the nodes of a cluster, separate files each get their final status.
@@ -173,7 +174,7 @@ impl<'a> ConfigChecker<'a> {
 }
 
 fn request<'r>(options: &'r Options, node: &'r ConfigNode<'_>) -> Request<'r> {
-    Request { config_id: node.config_id(), ..options.config.request(node.file(), Level::Offline) }
+    node.select(options.config.request(node.file(), Level::Offline))
 }
 
 /// Compares the nodes, if the configuration of each could be read.

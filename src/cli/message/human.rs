@@ -66,6 +66,7 @@ mod tests {
         let reading = read(&Request {
             file: &file,
             config_id: "node1",
+            has_explicit_id: false,
             strict_includes: false,
             level: Depth::Offline,
             vrrp_only: false,

@@ -68,6 +68,7 @@ mod tests {
         let reading = read(&Request {
             file: &file,
             config_id: "node1",
+            has_explicit_id: false,
             strict_includes: false,
             level: Level::Offline,
             vrrp_only: false,

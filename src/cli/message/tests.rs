@@ -13,6 +13,7 @@ fn shown(text: &str) -> String {
     let reading = read(&Request {
         file: &file,
         config_id: "node1",
+        has_explicit_id: false,
         strict_includes: false,
         level: Level::Offline,
         vrrp_only: false,

@@ -9,7 +9,7 @@ use vrrpd_model::units::IfName;
 use super::bfd_instance::BFD_INSTANCE;
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
-use super::line::{Line, LineResult, Rejected, U32, only_name};
+use super::line::{Line, LineResult, Rejected, U32, expected, only_name};
 use super::sync_group::VRRP_SYNC_GROUP;
 use super::table::{Keyword, Table};
 use super::takeover::VRRP_TAKEOVER;
@@ -44,7 +44,7 @@ pub(super) static ROOT: Table<Draft> = Table::new(
             d.global.model.place.instance = Some(l.first()?.to_string());
             Ok(())
         }),
-        Row::flag("use_pid_dir", |d| d.global.model.use_pid_dir = true),
+        Row::words("use_pid_dir", "[<directory>]", use_pid_dir).bare_is_allowed(),
         Row::unique("net_namespace", "<name>", net_namespace),
         Row::words("net_namespace_ipvs", "[<name>]", |d, l| {
             let name = l.arguments().first().map_or(String::new(), |word| word.to_string());
@@ -146,6 +146,17 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
     }
     context.problems.find_later_definitions(|kind, name| context.defined.position_of(kind, name));
     draft
+}
+
+/// Parses `use_pid_dir`. With an invalid directory, the default one is used, as in keepalived 2.4.3.
+fn use_pid_dir(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
+    let global = &mut draft.global.model;
+    global.use_pid_dir = true;
+    global.pid_directory = match line.arguments().first() {
+        Some(word) if !word.starts_with('/') => return Err(expected(word, "an absolute path")),
+        directory => directory.map(|word| word.to_string()),
+    };
+    Ok(())
 }
 
 /// Parses `net_namespace`. All interfaces are looked up in that namespace, wherever the keyword appears.

@@ -10,7 +10,7 @@ const VRRPD_ID: &str = "vrrpd";
 /// Evaluates the `@ID` condition at the start of `line`. A line has at most one condition.
 ///
 /// Returns the byte offset of the line's content, or `None` if the condition does not match or nothing follows it.
-pub(super) fn evaluate(line: &str, config_id: &str) -> Option<usize> {
+pub(super) fn evaluate(line: &str, config_id: &str, has_explicit_id: bool) -> Option<usize> {
     let start = line.len() - line.trim_start_matches(is_blank).len();
     let Some(condition) = line[start..].strip_prefix('@') else { return Some(start) };
     let (negated, id) = match condition.strip_prefix('^') {
@@ -19,7 +19,9 @@ pub(super) fn evaluate(line: &str, config_id: &str) -> Option<usize> {
     };
     let word = id.split(is_blank).next().unwrap_or_default();
     let rest = &id[word.len()..];
-    let matches_id = word == config_id || word == VRRPD_ID;
+    // keepalived documents a bare `@^` as the opposite of a bare `@`, but applies it with `-i` too.
+    let matches_any_id = word.is_empty() && has_explicit_id && !negated;
+    let matches_id = word == config_id || word == VRRPD_ID || matches_any_id;
     if matches_id == negated || rest.trim_matches(is_blank).is_empty() {
         return None;
     }
@@ -72,7 +74,16 @@ mod tests {
             ("@^vrrpd x", None),
         ];
         for (line, want) in cases {
-            assert_eq!(evaluate(line, "node1"), want, "{line}");
+            assert_eq!(evaluate(line, "node1", false), want, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_bare_condition_matches_an_explicit_id() {
+        for (line, want) in
+            [("@ x", Some(2)), ("@\tx", Some(2)), ("@^ x", Some(3)), ("@", None), ("@node x", None)]
+        {
+            assert_eq!(evaluate(line, "node1", true), want, "{line}");
         }
     }
 }

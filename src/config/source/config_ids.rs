@@ -20,7 +20,8 @@ pub fn config_ids(request: &Request<'_>, source: &FileSource) -> Result<Vec<Stri
     // Each node may include other files, with further conditions.
     let mut pending = vec![request.config_id.to_owned()];
     while let Some(config_id) = pending.pop() {
-        let request = Request { config_id: &config_id, ..*request };
+        let has_explicit_id = request.has_explicit_id || found.contains(&config_id);
+        let request = Request { config_id: &config_id, has_explicit_id, ..*request };
         let lines = super::read(&request, source, KnownBlocks::default(), &mut Problems::default());
         for id in lines.config_ids() {
             if !found.contains(id) {

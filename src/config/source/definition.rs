@@ -42,12 +42,14 @@ impl Rng {
     }
 }
 
-/// The values of the built-in `$_PWD` and `$_INSTANCE` definitions.
+/// The values of the built-in `$_PWD`, `$_INSTANCE` and `$_CONFIG_ID` definitions.
 pub(super) struct Builtins<'a> {
     /// Value of `$_PWD`: the directory of the current file.
     pub(super) directory: &'a str,
     /// Value of `$_INSTANCE`: the configuration ID.
     pub(super) config_id: &'a str,
+    /// Whether `$_CONFIG_ID` is the configuration ID too, instead of empty.
+    pub(super) has_explicit_id: bool,
 }
 
 /// An error while substituting `$NAME` references.
@@ -259,6 +261,8 @@ fn builtin(
     match found.name {
         "_PWD" if plain => Some(builtins.directory.to_owned()),
         "_INSTANCE" if plain => Some(builtins.config_id.to_owned()),
+        "_CONFIG_ID" if plain && builtins.has_explicit_id => Some(builtins.config_id.to_owned()),
+        "_CONFIG_ID" if plain => Some(String::new()),
         "_HASH" if plain => Some("#".to_owned()),
         "_BANG" if plain => Some("!".to_owned()),
         "_RANDOM" => Some(random(&found.parameters, rng, report).to_string()),
@@ -320,7 +324,11 @@ mod tests {
         for (name, lines) in definitions {
             all.set(name, lines.iter().map(|line| Rc::from(*line)).collect());
         }
-        let done = all.substitute(line, 0, &Builtins { directory: "/etc", config_id: "node1" });
+        let done = all.substitute(
+            line,
+            0,
+            &Builtins { directory: "/etc", config_id: "node1", has_explicit_id: true },
+        );
         (done.text, done.further.iter().map(|line| line.to_string()).collect())
     }
 
@@ -337,6 +345,7 @@ mod tests {
             ("${DEEP}", "<$X> v"),
             (r"\$X", r"\v"),
             ("$_PWD/$_INSTANCE ${_HASH}", "$_PWD/node1 #"),
+            ("${_CONFIG_ID}.conf ${_CONFIG_ID 1}", "node1.conf ${_CONFIG_ID 1}"),
         ];
         for (line, want) in cases {
             assert_eq!(substituted(definitions, line).0, want, "{line}");
@@ -355,7 +364,8 @@ mod tests {
         for value in ["${A}", "${A}${A}", "x${A}"] {
             let mut all = Definitions::default();
             all.set("A", vec![value.into()]);
-            let done = all.substitute("${A}", 0, &Builtins { directory: "", config_id: "" });
+            let done =
+                all.substitute("${A}", 0, &Builtins { directory: "", config_id: "", has_explicit_id: false });
             assert_eq!(done.errors.last().cloned(), Some(SubstitutionError::Endless("A".into())), "{value}");
         }
     }
@@ -378,7 +388,7 @@ mod tests {
         let read = |seed| {
             let mut all = Definitions::default();
             all.seed(seed);
-            let builtins = Builtins { directory: "", config_id: "" };
+            let builtins = Builtins { directory: "", config_id: "", has_explicit_id: false };
             all.substitute("$_RANDOM $_RANDOM ${_RANDOM 5 500000}", 0, &builtins).text
         };
         assert_eq!(read(7), read(7));

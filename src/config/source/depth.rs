@@ -71,8 +71,8 @@ pub(super) fn nesting_of_lines(text: &str, bytes: &[u8]) -> Result<Vec<LineNesti
     }
     let height = text.split('\n').count();
     let (mut places, mut first_error): (Option<Vec<LineNesting>>, _) = (None, None);
-    for id in named.into_iter().chain([UNMATCHED_ID]) {
-        match nesting_for_id(id, bytes, height) {
+    for request in requests(&named, text) {
+        match nesting_for_node(&request, bytes, height) {
             Ok(seen) => match &mut places {
                 None => places = Some(seen),
                 Some(places) => {
@@ -87,11 +87,29 @@ pub(super) fn nesting_of_lines(text: &str, bytes: &[u8]) -> Result<Vec<LineNesti
     places.ok_or(first_error.unwrap_or(Unbalanced::Endless))
 }
 
-/// Returns the nesting context of every physical line under the configuration ID `id`.
-fn nesting_for_id(id: &str, bytes: &[u8], height: usize) -> Result<Vec<LineNesting>, Unbalanced> {
-    let request = Request { config_id: id, ..Request::offline(Path::new(NAME)) };
+/// Returns a request for each node that has one of the IDs `named`, or another. If `text` has a bare `@`, each node is
+/// evaluated with and without `-i`.
+fn requests<'i>(named: &[&'i str], text: &str) -> Vec<Request<'i>> {
+    let has_bare_condition = text.contains("@ ") || text.contains("@\t");
+    let variants: &[bool] = if has_bare_condition { &[true, false] } else { &[false] };
+
+    let mut requests = Vec::new();
+    for &has_explicit_id in variants {
+        for &config_id in named.iter().chain(&[UNMATCHED_ID]) {
+            requests.push(Request { config_id, has_explicit_id, ..Request::offline(Path::new(NAME)) });
+        }
+    }
+    requests
+}
+
+/// Returns the nesting context of every physical line for the node of `request`.
+fn nesting_for_node(
+    request: &Request<'_>,
+    bytes: &[u8],
+    height: usize,
+) -> Result<Vec<LineNesting>, Unbalanced> {
     let mut problems = Problems::default();
-    let lines = super::read(&request, &SingleFile(bytes), KnownBlocks::default(), &mut problems);
+    let lines = super::read(request, &SingleFile(bytes), KnownBlocks::default(), &mut problems);
     if problems.is_incomplete() {
         return Err(Unbalanced::Endless);
     }

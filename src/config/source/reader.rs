@@ -40,6 +40,7 @@ pub(crate) fn read(
     let mut reader = Reader {
         files,
         config_id: request.config_id,
+        has_explicit_id: request.has_explicit_id,
         problems,
         lines: Lines::default(),
         definitions: Definitions::default(),
@@ -63,6 +64,7 @@ pub(crate) fn read(
 struct Reader<'r> {
     files: &'r dyn Files,
     config_id: &'r str,
+    has_explicit_id: bool,
     problems: &'r mut Problems,
     lines: Lines,
     definitions: Definitions,
@@ -258,7 +260,7 @@ impl Reader<'_> {
     fn apply_condition(&mut self, input: Input) -> Option<Input> {
         let named = if input.text.trim_start_matches(is_blank).starts_with('$') {
             let directory = self.directory_text();
-            let builtins = Builtins { directory: &directory, config_id: self.config_id };
+            let builtins = self.builtins(&directory);
             self.definitions.condition(&input.text, &builtins)
         } else {
             None
@@ -280,6 +282,10 @@ impl Reader<'_> {
         Some(Input { text, copied: false, ..input })
     }
 
+    fn builtins<'d>(&'d self, directory: &'d str) -> Builtins<'d> {
+        Builtins { directory, config_id: self.config_id, has_explicit_id: self.has_explicit_id }
+    }
+
     /// Calls [`condition::evaluate`], and records the node that the condition names.
     fn evaluate_condition(&mut self, line: &str) -> Option<usize> {
         if let Some(id) = condition::named_node(line)
@@ -287,7 +293,7 @@ impl Reader<'_> {
         {
             self.lines.note_config_id(id);
         }
-        condition::evaluate(line, self.config_id)
+        condition::evaluate(line, self.config_id, self.has_explicit_id)
     }
 
     /// Reports an unclosed quote in a configuration line that the preprocessor skips, because keepalived does too.
@@ -341,7 +347,7 @@ impl Reader<'_> {
             return self.emit(input, None);
         }
         let directory = self.directory_text();
-        let builtins = Builtins { directory: &directory, config_id: self.config_id };
+        let builtins = self.builtins(&directory);
         let done = self.definitions.substitute(&input.text, input.from, &builtins);
         self.references = self.references.saturating_add(done.steps);
         if self.references > MAX_REFERENCES {

@@ -56,6 +56,7 @@ mod tests {
             let request = Request {
                 file: file.as_ref(),
                 config_id: "",
+                has_explicit_id: false,
                 strict_includes: false,
                 level: Level::Host,
                 vrrp_only: false,

@@ -106,7 +106,7 @@ fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], c
 
 /// Keeps a `MISC_CHECK` that has never worked with keepalived from removing every real server after a migration. One that
 /// keepalived skips is ignored until its first success. One without a usable interpreter always passes in keepalived, even
-/// with `alpha`, and is removed.
+/// with `alpha`, and is removed unless `strict_script_exec` is set.
 ///
 /// `usable` maps each command that can run to the position for its warning.
 fn adapt_misc_checks(
@@ -120,9 +120,11 @@ fn adapt_misc_checks(
     let has_program =
         |real: &&mut RealServer| real.checkers.iter().any(|checker| matches!(checker, Checker::Misc(_)));
     for real in server.real_servers.iter_mut().filter(has_program) {
-        real.checkers.retain(
-            |checker| !matches!(checker, Checker::Misc(check) if script_content::lacks_interpreter(&check.command, context)),
-        );
+        if !global.model.strict_script_exec {
+            real.checkers.retain(
+                |checker| !matches!(checker, Checker::Misc(check) if script_content::lacks_interpreter(&check.command, context)),
+            );
+        }
         for checker in real.checkers.iter_mut() {
             let Checker::Misc(check) = checker else { continue };
             let Some(skipped) = scripts::skipped_by_keepalived(&check.command, global, context) else {

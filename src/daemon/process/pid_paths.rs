@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_host::with_suffix;
 use vrrpd_model::config::GlobalDefs;
+use vrrpd_model::units::any_bytes::path_of;
 
 use crate::cli::Options;
 
-/// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
+/// Directory of the pid files with `instance`, `net_namespace` or a bare `use_pid_dir`.
 const PID_DIRECTORY: &str = "/run/keepalived";
 /// keepalived's default pid files for the checker process (`-c`) and the BFD process (`-b`).
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
@@ -115,7 +116,7 @@ impl PidPaths {
     /// too.
     pub(crate) fn create_directories(&self) {
         for directory in &self.directories {
-            match fs::DirBuilder::new().mode(0o755).create(directory) {
+            match fs::DirBuilder::new().recursive(true).mode(0o755).create(directory) {
                 Err(error) if !directory.is_dir() => {
                     warn!("cannot create the pid file directory {}: {error}", directory.display())
                 }
@@ -135,10 +136,10 @@ impl PidPaths {
         directory.join("read.sock")
     }
 
-    /// Removes the pid file directory of a network namespace if it is empty. `/run/keepalived` stays, so that it keeps
-    /// its owner and mode across a restart.
+    /// Removes the pid file directory of a network namespace if it is empty. Its parent, or the directory of `use_pid_dir`,
+    /// stays, so that it keeps its owner and mode across a restart.
     pub(crate) fn remove_directories(&self) {
-        for directory in self.directories.iter().filter(|path| path.as_path() != Path::new(PID_DIRECTORY)) {
+        for directory in self.directories.iter().skip(1) {
             // Another daemon on this host may have files there.
             let _ = fs::remove_dir(directory);
         }
@@ -148,7 +149,9 @@ impl PidPaths {
 /// Returns the pid file directories that the configuration selects, parents first. The pid files go into the last one.
 fn configured_directories(global: &GlobalDefs) -> Vec<PathBuf> {
     let base = Path::new(PID_DIRECTORY);
-    if let Some(namespace) = &global.place.net_namespace {
+    if let Some(directory) = &global.pid_directory {
+        vec![path_of(directory).into_owned()]
+    } else if let Some(namespace) = &global.place.net_namespace {
         vec![base.to_owned(), base.join(namespace)]
     } else if global.use_pid_dir || global.place.instance.is_some() {
         vec![base.to_owned()]
@@ -196,5 +199,20 @@ mod tests {
             let global = GlobalDefs { place, use_pid_dir, ..GlobalDefs::default() };
             assert_eq!(paths(&global), (daemon.to_owned(), worker.to_owned()));
         }
+    }
+
+    #[test]
+    fn a_configured_directory_is_used_in_any_namespace_and_outlasts_the_daemon() {
+        let parent = tempfile::tempdir().unwrap();
+        let directory = parent.path().join("site/pids");
+        let place =
+            Place { net_namespace: Some("blue".into()), instance: Some("foo".into()), ..Place::default() };
+        let pid_directory = Some(directory.display().to_string());
+        let paths = PidPaths::defaults(&GlobalDefs { place, pid_directory, ..GlobalDefs::default() });
+        assert_eq!(paths.daemon, directory.join("keepalived_foo.pid"));
+
+        paths.create_directories();
+        paths.remove_directories();
+        assert!(directory.is_dir());
     }
 }

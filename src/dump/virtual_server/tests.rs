@@ -44,6 +44,7 @@ fn dumped(name: &str) -> String {
     let request = Request {
         file: Path::new(&file),
         config_id: "",
+        has_explicit_id: false,
         strict_includes: false,
         level: Level::Offline,
         vrrp_only: false,

@@ -36,6 +36,8 @@ pub struct GlobalDefs {
     pub script_user: Option<Account>,
     /// `set_supplementary_groups`: every script gets its user's supplementary groups.
     pub supplementary_groups: bool,
+    /// `strict_script_exec`: a health check fails if its script can no longer be executed.
+    pub strict_script_exec: bool,
     /// `enable_script_security`: refuse to run a script as root if another user can modify its path.
     pub script_security: bool,
     /// `use_symlink_paths`: run scripts by their configured path instead of resolving symbolic links.
@@ -58,6 +60,8 @@ pub struct GlobalDefs {
     pub place: Place,
     /// `use_pid_dir`: keep pid files in a dedicated directory.
     pub use_pid_dir: bool,
+    /// The argument of `use_pid_dir`, which is an absolute path.
+    pub pid_directory: Option<String>,
     /// Process names, scheduling and limits, and the startup and shutdown scripts.
     pub process: ProcessOptions,
     /// Location and format of the dump files.
@@ -145,6 +149,7 @@ impl Default for GlobalDefs {
             dynamic_interfaces: DynamicInterfaces::Off,
             script_user: None,
             supplementary_groups: false,
+            strict_script_exec: false,
             script_security: false,
             symlink_paths: false,
             startup_delay: Duration::ZERO,
@@ -155,6 +160,7 @@ impl Default for GlobalDefs {
             child_wait_time: Self::CHILD_WAIT_TIME,
             place: Place::default(),
             use_pid_dir: false,
+            pid_directory: None,
             process: ProcessOptions::default(),
             dumps: DumpOptions::default(),
             firewall: FirewallTable::default(),

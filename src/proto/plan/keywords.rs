@@ -196,10 +196,11 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     });
     let global = differing!(GlobalDefs, &old.global, new.global, {
         router_id: "router_id", dynamic_interfaces: "dynamic_interfaces", script_user: "script_user",
-        supplementary_groups: "script_user", script_security: "enable_script_security",
+        supplementary_groups: "set_supplementary_groups", strict_script_exec: "strict_script_exec",
+        script_security: "enable_script_security",
         symlink_paths: "use_symlink_paths", log_unknown_vrids: "log_unknown_vrids", fifos: "notify FIFOs",
-        fifo_states_on_reload: "notify FIFOs", child_wait_time: "child_wait_time",
-        use_pid_dir: "use_pid_dir", process: "process settings", dumps: "dump files", firewall: "nftables",
+        fifo_states_on_reload: "notify FIFOs", child_wait_time: "child_wait_time", use_pid_dir: "use_pid_dir",
+        pid_directory: "use_pid_dir", process: "process settings", dumps: "dump files", firewall: "nftables",
         netlink: "netlink buffers", reload: "reload_*", balancing: "lvs_* or SSL", control: "control",
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
         metrics: "metrics", nodes: "nodes", message_bus: "D-Bus settings",
@@ -238,6 +239,6 @@ pub(super) fn needing_restart(old: &GlobalDefs, new: &GlobalDefs) -> Vec<&'stati
         name: "bfd_process_name", rt_priority: "bfd_rt_priority", rlimit_rttime: "bfd_rlimit_rttime",
         nice: "bfd_priority", no_swap: "bfd_no_swap", cpus: "bfd_cpu_affinity"
     } except {});
-    [main, checker, bfd, Vec::from_iter((old.use_pid_dir != new.use_pid_dir).then_some("use_pid_dir"))]
-        .concat()
+    let moves_pid_files = old.use_pid_dir != new.use_pid_dir || old.pid_directory != new.pid_directory;
+    [main, checker, bfd, Vec::from_iter(moves_pid_files.then_some("use_pid_dir"))].concat()
 }

@@ -371,11 +371,16 @@ impl ScriptMonitor {
     /// Ignores a run in which the script could not be executed. That is no evidence about the service and is likely to
     /// happen on all nodes at once, so the state from earlier runs stays.
     fn ignore(&mut self, result: RunResult) -> bool {
+        // After a reload has removed `strict_script_exec`, the failures that it caused must not last.
+        let was_not_started = self.last_result.as_ref().is_some_and(|last| last.end == RunEnd::NotStarted);
+        let is_down_without_run =
+            self.state == ScriptState::Down && was_not_started && self.refusal.is_none();
+
         let reason = result.output.clone().unwrap_or_else(|| "it cannot be executed".into());
         if self.refusal.replace(reason.clone()).is_none() {
             warn!("VRRP_Script({}) cannot run and is ignored: {}", self.settings.name, reason.reveal());
         }
-        let has_changed = !self.has_result() && self.state != ScriptState::Unproven;
+        let has_changed = is_down_without_run || (!self.has_result() && self.state != ScriptState::Unproven);
         if has_changed {
             self.since = result.at;
             self.state = ScriptState::Unproven;
@@ -607,6 +612,13 @@ mod tests {
             }
         }
         assert_eq!(check.since(), at(40));
+    }
+
+    #[test]
+    fn a_failure_to_start_ends_once_such_runs_are_ignored() {
+        let mut check = check(script(1, 1));
+        let states = [OK, Outcome::NotStarted, Outcome::Refused].map(|outcome| run(&mut check, outcome));
+        assert_eq!(states, [ScriptState::Up, ScriptState::Down, ScriptState::Unproven]);
     }
 
     #[test]

@@ -27,13 +27,16 @@ const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 pub(super) struct Programs {
     permissions: Arc<Mutex<ScriptPermissions>>,
     starter: Starter,
+    /// `strict_script_exec`: a script that cannot be executed fails its check.
+    is_strict: bool,
 }
 
 impl Programs {
     /// Creates the script starter. Commands that are not in `permissions` yet are validated when they first
     /// run.
     pub(super) fn new(permissions: ScriptPermissions) -> Self {
-        Self { permissions: Arc::new(Mutex::new(permissions)), starter: Starter::default() }
+        let is_strict = permissions.is_exec_strict();
+        Self { permissions: Arc::new(Mutex::new(permissions)), starter: Starter::default(), is_strict }
     }
 
     /// Resolves the program and user of `command`, and checks that it may run. Uses a helper thread, since
@@ -84,7 +87,12 @@ pub(super) async fn check(
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
     let (result, output) = stderr.read_until(wait(&mut leader, &deadline, dynamic)).await;
-    if leader.failed_to_execute(output.as_ref()) {
+    let failed_to_execute = leader.failed_to_execute(output.as_ref());
+    if programs.is_strict && (failed_to_execute || leader.lacks_command()) {
+        // As in keepalived, the status is 1, because `misc_dynamic` would take the shell's 127 for a weight.
+        return Ok(Outcome::Failed(CheckFailure::Script { end: ScriptEnd::Exited(1), output }));
+    }
+    if failed_to_execute {
         // The script has not run, so the text is vrrpd's own.
         let reason = output.as_ref().map_or("cannot execute the script", Secret::reveal);
         return Err(ProbeError::Host(reason.to_owned()));

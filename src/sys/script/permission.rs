@@ -51,6 +51,7 @@ pub struct ScriptPermissions {
     default: Option<Result<Identity, AccountError>>,
     script_security: bool,
     supplementary_groups: bool,
+    strict_script_exec: bool,
     /// `use_symlink_paths`: execute a script by its configured path instead of the resolved one.
     symlink_paths: bool,
     known: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
@@ -139,12 +140,14 @@ impl ScriptPermissions {
     }
 
     fn without_commands(global: &GlobalDefs) -> Self {
-        let GlobalDefs { script_security, supplementary_groups, symlink_paths, .. } = *global;
+        let GlobalDefs { script_security, supplementary_groups, strict_script_exec, symlink_paths, .. } =
+            *global;
         Self {
             default_account: global.script_user.clone(),
             default: None,
             script_security,
             supplementary_groups,
+            strict_script_exec,
             symlink_paths,
             known: FxHashMap::default(),
             warnings: Vec::new(),
@@ -181,6 +184,11 @@ impl ScriptPermissions {
             (true, false) => Identity::own(),
             (false, _) => identity,
         })
+    }
+
+    /// Whether a health check fails if its script is allowed to run but cannot be executed (`strict_script_exec`).
+    pub fn is_exec_strict(&self) -> bool {
+        self.strict_script_exec
     }
 
     /// The disabled scripts with their reasons, in no particular order.

@@ -80,6 +80,7 @@ impl Runner {
         }
         let group = Group::default();
         if let Some(command) = executed(&script.test) {
+            let is_strict = self.permissions.is_exec_strict();
             // The reason for a disabled script has already been logged.
             let permission = match self.permissions.get(&command) {
                 Ok(permission) => permission,
@@ -111,10 +112,14 @@ impl Runner {
                         .unwrap_or_default();
                     warn!("Track script {name} failed on its first run: {outcome}{detail}");
                 }
-                if leader.lacks_command() {
+                if leader.lacks_command() && !is_strict {
                     return (id, Ok((Outcome::CommandNotFound, None)));
                 }
-                (id, Ok((outcome, output.map(|output| classify(outcome, output)))))
+                let output = output.map(|output| classify(outcome, output));
+                // Unlike a refused run, one that has not started counts as a failure.
+                let outcome =
+                    if is_strict && outcome == Outcome::Refused { Outcome::NotStarted } else { outcome };
+                (id, Ok((outcome, output)))
             });
         } else if let Test::Readable(path) = &script.test {
             let (path, name) = (path.clone(), script.name.clone());

@@ -62,6 +62,7 @@ pub(crate) fn model(text: &str) -> Model {
     let reading = read(&Request {
         file: &file,
         config_id: "",
+        has_explicit_id: false,
         strict_includes: false,
         level: Level::Offline,
         vrrp_only: false,

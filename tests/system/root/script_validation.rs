@@ -77,6 +77,7 @@ fn reading(file: &Path, level: Level) -> Reading {
     let request = Request {
         file,
         config_id: "node1",
+        has_explicit_id: false,
         strict_includes: false,
         level,
         vrrp_only: false,

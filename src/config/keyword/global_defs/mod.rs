@@ -144,7 +144,8 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         // Script settings.
         Row::words("script_user", "<user> [<group>]", script_user).bare_is_error(),
         Row::flag("enable_script_security", |g| g.model.script_security = true),
-        Row::flag("set_supplementary_groups", |g| g.model.supplementary_groups = true),
+        Row::boolean("set_supplementary_groups", |g, yes| g.model.supplementary_groups = yes),
+        Row::boolean("strict_script_exec", |g, yes| g.model.strict_script_exec = yes),
         Row::boolean("use_symlink_paths", |g, yes| g.model.symlink_paths = yes),
         Row::script("startup_script", ScriptKind::Global, |g, script| remember(g, "startup_script", script))
             .bare_is_error(),

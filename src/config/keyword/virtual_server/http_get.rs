@@ -14,10 +14,11 @@ use crate::tree::Statement;
 type HttpDraft = Draft<HttpGet>;
 type Row = Keyword<HttpDraft>;
 
-const COMMON: [Row; 5] = [
+const COMMON: [Row; 6] = [
     Row::words("virtualhost", "<name>", |d, l| set_string(&mut d.check.virtualhost, l)).bare_is_error(),
     Row::words("http_protocol", "1.0|1.0c|1.1", protocol).bare_is_error(),
     Row::boolean("enable_sni", |d, yes| d.check.sni = yes),
+    Row::words("sni_name", "[<name>]", sni_name).bare_is_allowed(),
     Row::boolean("fast_recovery", |d, yes| d.check.fast_recovery = yes),
     Row::number("nb_get_retry", "<0-4294967295>", 0..=U32, |d, n| d.schedule.retry = Some(n))
         .deprecated("use `retry`"),
@@ -34,7 +35,6 @@ pub(super) static SSL_GET: Table<HttpDraft> = Table::new(
     &[
         Row::opens("url", "{ ... }", &SSL_URL, |d, s, c| url(&SSL_URL, d, s, c)),
         Row::boolean("tls_compliant", |d, yes| d.check.tls_compliant = yes),
-        Row::words("sni_name", "<name>", |d, l| set_string(&mut d.check.sni_name, l)).bare_is_error(),
     ],
 )
 .sharing(&[&COMMON, &Draft::CONNECTION, &Draft::SCHEDULE]);
@@ -78,6 +78,15 @@ fn url(
         Some(url) => draft.check.urls.push(url),
         None => context.adjusted(statement.position(), "url", "has no `path` and is ignored"),
     }
+}
+
+/// Parses `sni_name`. Without a name, it is the same as `enable_sni`.
+fn sni_name(draft: &mut HttpDraft, line: &mut Line<'_, '_>) -> LineResult {
+    if line.arguments().first().is_none_or(|name| name.is_empty()) {
+        draft.check.sni = true;
+        return Ok(());
+    }
+    set_string(&mut draft.check.sni_name, line)
 }
 
 fn protocol(draft: &mut HttpDraft, line: &mut Line<'_, '_>) -> LineResult {

@@ -26,8 +26,7 @@ pub(super) fn to_add(placed: &InterfaceAddress) -> AddressMessage {
     if !flags.is_empty() {
         attributes.push(AddressAttribute::Flags(flags));
     }
-    // keepalived accepts `preferred_lft` for IPv4 too, but applies it only to IPv6.
-    if address.preferred_lifetime != VirtualAddress::FOREVER && address.prefix.family() == Family::V6 {
+    if address.preferred_lifetime != VirtualAddress::FOREVER {
         attributes.push(lifetimes(address.preferred_lifetime, VirtualAddress::FOREVER));
     }
     attributes.push(AddressAttribute::Protocol(KEEPALIVED));
@@ -39,10 +38,7 @@ pub(super) fn to_add_with_lifetime(placed: &InterfaceAddress, seconds: Option<u3
     let mut message = to_add(placed);
     message.attributes.retain(|attribute| !matches!(attribute, AddressAttribute::CacheInfo(_)));
     let valid = seconds.unwrap_or(VirtualAddress::FOREVER);
-    let preferred = match placed.address.prefix.family() {
-        Family::V4 => valid,
-        Family::V6 => valid.min(placed.address.preferred_lifetime),
-    };
+    let preferred = valid.min(placed.address.preferred_lifetime);
     message.attributes.push(lifetimes(preferred, valid));
     message
 }
@@ -132,9 +128,10 @@ mod tests {
                 ],
             ),
             (
-                placed("10.0.0.105", 24, |address| address.preferred_lifetime = 100),
-                vec![Local(ip("10.0.0.105")), ours.clone()],
+                placed("10.0.0.105", 24, |address| address.preferred_lifetime = 0),
+                vec![Local(ip("10.0.0.105")), deprecated(), ours.clone()],
             ),
+            (placed("10.0.0.106", 32, |_| {}), vec![Local(ip("10.0.0.106")), ours.clone()]),
             (
                 placed("2001:db8::2", 128, |_| {}),
                 vec![Local(ip("2001:db8::2")), Flags(AddressFlags::Nodad), deprecated(), ours.clone()],

@@ -80,6 +80,7 @@ impl Lab {
             let request = Request {
                 file,
                 config_id: ID,
+                has_explicit_id: true,
                 strict_includes: false,
                 level: Level::Host,
                 vrrp_only: false,

@@ -103,6 +103,7 @@ impl Lab {
         read(&Request {
             file: main,
             config_id: ID,
+            has_explicit_id: true,
             strict_includes: strict,
             level: Level::Host,
             vrrp_only: false,

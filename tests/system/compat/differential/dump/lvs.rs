@@ -35,6 +35,7 @@ pub(crate) fn compare_recorded() -> (usize, Vec<String>) {
     let reading = read(&Request {
         file: &file,
         config_id: ID,
+        has_explicit_id: true,
         strict_includes: false,
         level,
         vrrp_only: false,

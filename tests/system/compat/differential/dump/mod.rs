@@ -120,6 +120,7 @@ fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
     let request = Request {
         file: Path::new(&path),
         config_id: ID,
+        has_explicit_id: true,
         strict_includes: false,
         level: Level::Host,
         vrrp_only: false,
