@@ -40,10 +40,18 @@ impl DumpFile {
     }
 }
 
-/// Returns `$TMPDIR` if it is an absolute path, else `/tmp`, as keepalived does.
+/// The directory of the dump files without a usable `$TMPDIR`.
+const FALLBACK_DIRECTORY: &str = "/tmp";
+
+/// Returns `$TMPDIR` if it is an absolute path, else `/tmp`. The directory may not exist yet.
 pub(crate) fn default_directory() -> PathBuf {
     let set = std::env::var_os("TMPDIR").map(PathBuf::from);
-    set.filter(|directory| directory.is_absolute()).unwrap_or_else(|| "/tmp".into())
+    set.filter(|directory| directory.is_absolute()).unwrap_or_else(|| FALLBACK_DIRECTORY.into())
+}
+
+/// Returns `preferred` if it is a directory, else `/tmp`.
+pub(super) fn existing_directory(preferred: PathBuf) -> PathBuf {
+    if preferred.is_dir() { preferred } else { FALLBACK_DIRECTORY.into() }
 }
 
 /// Resolves a configured path against `directory`. If it ends with `/`, the file name `default` is appended.
@@ -103,6 +111,13 @@ mod tests {
         for (file, options, namespace, instance, want) in cases {
             let case = format!("{file:?} {options:?} {namespace:?} {instance:?}");
             assert_eq!(paths(file, options, namespace, instance), want, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_default_directory_that_is_no_directory_is_replaced() {
+        for (preferred, want) in [("/etc", "/etc"), ("/etc/passwd", "/tmp"), ("/nonexistent", "/tmp")] {
+            assert_eq!(existing_directory(preferred.into()), Path::new(want));
         }
     }
 

@@ -10,7 +10,7 @@ use vrrpd_host::AtomicFile;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::units::any_bytes::{bytes_of, readable};
 
-use super::paths::default_directory;
+use super::paths::{default_directory, existing_directory};
 use super::source::render;
 use super::{DumpFile, DumpSource};
 
@@ -89,7 +89,8 @@ fn write(file: DumpFile, source: &DumpSource) {
         DumpFile::Json => Cow::Owned(readable(&text).into_owned().into_bytes()),
         _ => bytes_of(&text),
     };
-    for path in file.paths(&default_directory(), &source.snapshot.model.global) {
+    let directory = existing_directory(default_directory());
+    for path in file.paths(&directory, &source.snapshot.model.global) {
         if let Err(error) = AtomicFile::publish(&path, &bytes) {
             warn!("Can't write dump file {}: {error}; what was there stays", path.display());
         }

@@ -44,33 +44,82 @@ pub(super) fn static_rule(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineRes
 }
 
 fn rule(line: &mut Line<'_, '_>, of_static: bool) -> Result<(Rule, Option<Located<String>>), Rejected> {
-    let mut rule = RuleLine {
-        model: Rule::plain(Family::V4, 0, RuleAction::Nop),
-        family: RouteFamily::default(),
-        preference: None,
-        action: None,
-        table_option: None,
-        foreign_protocol: None,
-        track_group: None,
+    let after_family = after_family(line, of_static);
+    RuleLine::parse(line, of_static, after_family)?.finish(line)
+}
+
+/// What happens to the word after the option `inet` or `inet6`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AfterFamily {
+    /// It is the next option, as in `ip rule` and in keepalived after 2.4.3.
+    Parsed,
+    /// It is skipped, as in keepalived up to 2.4.3.
+    Skipped,
+}
+
+/// Chooses [`AfterFamily::Skipped`] for a rule that works that way, so that it keeps its meaning.
+fn after_family(line: &mut Line<'_, '_>, of_static: bool) -> AfterFamily {
+    let words = line.all();
+    let Some(index) = words.iter().position(|word| matches!(&**word, "inet" | "inet6")) else {
+        return AfterFamily::Parsed;
     };
-    let mut words = Words::new(line.all());
-    while let Some(word) = words.next() {
-        match &**word {
-            "track_group" if of_static => track_group(&mut rule.track_group, word, &mut words, line)?,
-            _ => rule.option(word, &mut words, line)?,
-        }
+    let [family, next, rest @ ..] = &words[index..] else { return AfterFamily::Parsed };
+    let Some(skipping) = try_parse(line, of_static, AfterFamily::Skipped) else { return AfterFamily::Parsed };
+    let Some(parsing) = try_parse(line, of_static, AfterFamily::Parsed) else { return AfterFamily::Skipped };
+
+    // Without `table`, the 7 of `inet6 table 7` would be the number of the action `unreachable`.
+    if rest.first().is_some_and(|value| c_number(value).is_some()) {
+        return AfterFamily::Parsed;
     }
-    rule.finish(line)
+    if skipping != parsing {
+        let what = format!(
+            "entry ignores the word after `{0}`, as keepalived 2.4.3 does; put `{0}` at the end of the line",
+            &**family
+        );
+        line.warn(next.position, what);
+    }
+    AfterFamily::Skipped
+}
+
+/// Parses a rule without reporting problems. Returns `None` if it has an invalid option or no action.
+fn try_parse(line: &mut Line<'_, '_>, of_static: bool, after_family: AfterFamily) -> Option<Rule> {
+    let reported = std::mem::take(line.context.problems);
+    let result = RuleLine::parse(line, of_static, after_family);
+    *line.context.problems = reported;
+
+    let rule = result.ok()?;
+    Some(Rule { action: rule.action?, ..rule.model })
 }
 
 impl RuleLine {
+    fn parse(line: &mut Line<'_, '_>, of_static: bool, after_family: AfterFamily) -> Result<Self, Rejected> {
+        let mut rule = Self {
+            model: Rule::plain(Family::V4, 0, RuleAction::Nop),
+            family: RouteFamily::default(),
+            preference: None,
+            action: None,
+            table_option: None,
+            foreign_protocol: None,
+            track_group: None,
+        };
+        let mut words = Words::new(line.all());
+        while let Some(word) = words.next() {
+            match &**word {
+                "track_group" if of_static => track_group(&mut rule.track_group, word, &mut words, line)?,
+                "inet" | "inet6" => {
+                    rule.family.require(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
+                    if after_family == AfterFamily::Skipped {
+                        words.next();
+                    }
+                }
+                _ => rule.option(word, &mut words, line)?,
+            }
+        }
+        Ok(rule)
+    }
+
     fn option(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         match &**word {
-            "inet" | "inet6" => {
-                self.family.require(if &**word == "inet" { Family::V4 } else { Family::V6 }, word)?;
-                // keepalived ignores the word after this option.
-                words.next();
-            }
             "from" => self.model.from = self.selector(words.value(word)?, line)?,
             "to" => self.model.to = self.selector(words.value(word)?, line)?,
             "not" => self.model.invert = true,

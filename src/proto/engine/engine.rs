@@ -1,6 +1,6 @@
 //! The engine: routes each event to the component that it concerns, and applies the effects that the components request.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,8 @@ use crate::takeover::coordinator::{Context, Coordinator, TakeoverEffect, Takeove
 use crate::takeover::services::Condition;
 use crate::track::{Link, LinkAddress};
 use crate::vrrp::{
-    self, Instance, InstanceId, InterfaceAddress, LeaseStatus, ResumeState, Routing, Slot, State, StepDown,
+    self, Instance, InstanceId, InterfaceAddress, LeaseStatus, ResumeState, Routing, SendFailure, Slot,
+    State, StepDown,
 };
 
 /// The smallest change of the wall clock that counts as a jump. A smaller change may be NTP slewing, which
@@ -226,6 +227,19 @@ impl Engine {
     /// Returns the unmanaged services, if they have changed since the last call.
     pub fn take_unmanaged(&mut self) -> Option<Unmanaged> {
         self.operator.services_mut().take_changed()
+    }
+
+    /// Corrects the counters of sent adverts. This is no event, so that no status request sees the wrong count.
+    pub fn record_send_failures(&mut self, failures: &[(InstanceId, SendFailure)]) {
+        let instances = self.elections.instances_mut();
+        let ids: Vec<_> = failures.iter().map(|(id, _)| *id).collect();
+        let slots: BTreeMap<_, _> =
+            instances.slots_of(&ids).into_iter().map(|slot| (instances.id(slot), slot)).collect();
+        for (id, failure) in failures {
+            if let Some(&slot) = slots.get(id) {
+                instances[slot].record_send_failure(*failure);
+            }
+        }
     }
 
     /// Returns the name and state of every service, if any `vrrp_takeover` block has changed since the last

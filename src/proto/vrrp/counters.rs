@@ -9,7 +9,7 @@ use crate::packet::{DecodeError, HeaderError, TrailerError};
 pub struct Counters {
     /// Adverts received that passed validation.
     pub received: u64,
-    /// Adverts sent. The unicast copies of one advert count once.
+    /// Adverts that the kernel has accepted for sending. The unicast copies of one advert count once.
     pub sent: u64,
     pub became_master: u64,
     pub released_master: u64,
@@ -79,6 +79,15 @@ impl Counters {
     }
 }
 
+/// A copy of an advert that the kernel has refused to send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SendFailure {
+    /// How many copies of the advert have failed, including this one.
+    pub failed_copies: usize,
+    /// Whether the advert has priority 0.
+    pub is_release: bool,
+}
+
 /// A memory-saving form of an instance's [`Counters`], which allocates the rarely used ones on demand. There may be
 /// thousands of instances, and most never receive an invalid packet.
 #[derive(Debug, Default)]
@@ -93,6 +102,15 @@ impl CompactCounters {
     /// Returns the instance's rarely used counters, such as those for invalid packets, allocating them on first use.
     pub(super) fn rare(&mut self) -> &mut Counters {
         self.rare.get_or_insert_default()
+    }
+
+    /// Removes an advert that has been counted as sent. The counters may have been cleared since.
+    pub(super) fn discount_advert(&mut self, is_release: bool) {
+        self.sent = self.sent.saturating_sub(1);
+        if is_release {
+            let rare = self.rare();
+            rare.release_sent = rare.release_sent.saturating_sub(1);
+        }
     }
 
     pub(super) fn counters(&self) -> Counters {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::warn;
-use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::config::{Transport, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 
 use super::action::{Action, Announcement, NoticeKind};
@@ -21,7 +21,7 @@ use super::conditions::InstanceConditions;
 use super::conflict::Conflict;
 use super::conflict_monitor::ConflictMonitor;
 use super::context::Context;
-use super::counters::{CompactCounters, Counters};
+use super::counters::{CompactCounters, Counters, SendFailure};
 use super::effect::Effect;
 use super::election::{Effects, Election};
 use super::election_call::{CallSpacing, ElectionCalls};
@@ -124,6 +124,17 @@ impl Instance {
     /// Returns a number that changes with each valid advert, in every state.
     pub fn adverts_heard(&self) -> u64 {
         self.counters().received + self.adverts_in_fault
+    }
+
+    /// Removes an advert from the counters once its copies to all destinations have failed.
+    pub fn record_send_failure(&mut self, failure: SendFailure) {
+        let destinations = match &self.settings().transport {
+            Transport::Multicast { .. } => 1,
+            Transport::Unicast(unicast) => unicast.peers.len(),
+        };
+        if failure.failed_copies == destinations {
+            self.codec.counters_mut().discount_advert(failure.is_release);
+        }
     }
 
     pub fn clear_counters(&mut self) {

@@ -63,7 +63,7 @@ pub use backup::Backup;
 pub(crate) use brief_takeover::may_move_cloud_address;
 pub use conditions::{AwaitedMaster, Fault, InstanceConditions, Path, ReleasePath};
 pub use conflict::{Claimant, Conflict, Difference};
-pub use counters::Counters;
+pub use counters::{Counters, SendFailure};
 pub use effect::Effect;
 pub use election::{Effects, Election};
 pub use election_call::{CallSpacing, ElectionCalls};

@@ -16,10 +16,11 @@ use self::metrics::{metrics, metrics_names};
 use self::nodes::nodes;
 use self::value::{
     announce_gap, cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from,
-    extra_interval, fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path,
-    process_name, remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
+    email_recipients, extra_interval, fifo, include_check, max_auto_priority, mcast_group4, mcast_group6,
+    minimise, nice, open_email_recipients, path, process_name, remember, rt_priority, rttime, rx_bufs_policy,
+    script_user, smtp_server, umask,
 };
-use super::line::{I32, U32, number, warn_if_empty};
+use super::line::{I32, U32, number};
 use super::script_kind::ScriptKind;
 use super::table::{Keyword, Table};
 use crate::draft::GlobalDraft;
@@ -202,11 +203,8 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.mail.timeout = Duration::from_secs(l.number_from_one(MAX_DELAY_SECS)?.into());
             Ok(())
         }),
-        Row::entries("notification_email", "{ <address> ... }", |g, l| {
-            g.model.mail.recipients.extend(l.all().iter().map(|word| word.to_string()));
-            Ok(())
-        })
-        .when_opened(|_, statement, context| warn_if_empty("notification_email", statement, context)),
+        Row::entries("notification_email", "{ <address> ... }", email_recipients)
+            .when_opened(open_email_recipients),
         Row::boolean("smtp_alert", |g, yes| g.notify.smtp_alert = Some(yes)),
         Row::boolean("smtp_alert_vrrp", |g, yes| g.notify.smtp_alert_vrrp = Some(yes)),
         Row::boolean("smtp_alert_checker", |g, yes| g.model.mail.checkers = Some(yes)),

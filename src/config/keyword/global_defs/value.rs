@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
+use crate::context::Context;
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, ReceivePolicy};
 use crate::enforcement::Enforcement;
 use crate::keyword::line::{
-    I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
+    I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address, warn_if_empty,
 };
 use crate::keyword::number::decimal;
 use crate::keyword::vmac;
 use crate::problem_kind::ProblemKind;
 use crate::source::Strictness;
+use crate::tree::Statement;
 
 /// Parses a non-empty path that is the only argument.
 pub(super) fn path(line: &Line<'_, '_>) -> Result<String, Rejected> {
@@ -223,8 +225,35 @@ pub(super) fn email_from(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Li
         line.tolerate(line.missing("<address>"));
         return Ok(());
     }
-    draft.model.mail.from = Some(line.first()?.to_string());
+    let address = line.first()?;
+    if address.is_empty() {
+        line.warn(address.position, "has an empty address, which is ignored");
+    } else {
+        draft.model.mail.from = Some(address.to_string());
+    }
     line.at_most(1)
+}
+
+/// Warns about a `notification_email` block without entries, and about the lines that no entry parser sees.
+pub(super) fn open_email_recipients(_: &mut GlobalDraft, statement: &Statement, context: &mut Context<'_>) {
+    warn_if_empty("notification_email", statement, context);
+    for entry in statement.children() {
+        if let Some(address) = entry.words.first().filter(|address| address.is_empty()) {
+            context.warn(address.position, "notification_email", "has an empty address; the line is ignored");
+        }
+    }
+}
+
+/// Parses a line of `notification_email`.
+pub(super) fn email_recipients(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
+    for address in line.all() {
+        if address.is_empty() {
+            line.warn(address.position, "has an empty address, which is ignored");
+        } else {
+            draft.model.mail.recipients.push(address.to_string());
+        }
+    }
+    Ok(())
 }
 
 /// Parses `PATH [USER [GROUP]]`. Returns `None` if the path is empty or the account does not exist.

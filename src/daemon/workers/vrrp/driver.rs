@@ -285,17 +285,18 @@ impl Driver {
             let now = kernel::now();
             for action in chunk {
                 if let Action::Vrrp(id, vrrp::Action::Send(transmission)) = action {
-                    self.send(now, *id, transmission, states);
+                    self.transmit(now, *id, transmission, states);
                 }
             }
         }
+        self.send_errors.correct_counters(&mut self.engine);
 
         actions.clear();
         self.actions = actions;
         true
     }
 
-    /// Sends an advert. Its time is recorded first, so that a new VRRP process knows it if this one crashes.
+    /// Sends a single advert.
     pub(super) fn send(
         &mut self,
         now: Instant,
@@ -303,6 +304,12 @@ impl Driver {
         transmission: &Transmission,
         states: &StateWriter,
     ) {
+        self.transmit(now, id, transmission, states);
+        self.send_errors.correct_counters(&mut self.engine);
+    }
+
+    /// Passes an advert to the kernel. Its time is recorded first, so that a new VRRP process knows it if this one crashes.
+    fn transmit(&mut self, now: Instant, id: InstanceId, transmission: &Transmission, states: &StateWriter) {
         states.record_advert(id, now);
         if let Authentication::Header(signer) = &transmission.authentication {
             states.record_ah_sequence(id, signer.sequence);

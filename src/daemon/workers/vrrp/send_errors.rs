@@ -9,10 +9,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tracing::warn;
-use vrrpd_model::units::{Instant, LogLimit};
+use vrrpd_model::units::{Instant, LogLimit, WirePriority};
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_proto::vrrp::{Instance, Transmission};
+use vrrpd_proto::vrrp::{Instance, SendFailure, Transmission};
 
 /// Minimum interval between two messages about failed adverts of one instance.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -24,6 +24,18 @@ const MIN_DURATION: Duration = Duration::from_millis(1_500);
 pub(super) struct SendErrors {
     log_limit: LogLimit<InstanceId>,
     streaks: BTreeMap<(InstanceId, IpAddr), Streak>,
+    last_advert: Option<FailedAdvert>,
+    /// The failures that the engine's counters do not reflect yet.
+    uncounted: Vec<(InstanceId, SendFailure)>,
+}
+
+/// An advert of which some copies have failed. The copies of one advert are sent in a row.
+#[derive(Clone, Copy, Debug)]
+struct FailedAdvert {
+    instance: InstanceId,
+    /// The [`Transmission::id`] of the advert.
+    id: u16,
+    copies: usize,
 }
 
 /// Consecutive adverts of one instance to one destination that have all failed.
@@ -45,7 +57,12 @@ impl Streak {
 
 impl SendErrors {
     pub(super) fn new() -> Self {
-        Self { log_limit: LogLimit::new(LOG_INTERVAL), streaks: BTreeMap::new() }
+        Self {
+            log_limit: LogLimit::new(LOG_INTERVAL),
+            streaks: BTreeMap::new(),
+            last_advert: None,
+            uncounted: Vec::new(),
+        }
     }
 
     /// Records a send error. The first one of an instance is logged at once, and then for as long as it persists.
@@ -55,6 +72,23 @@ impl SendErrors {
             warn!(vrid = %advert.advert.vrid, to = %advert.destination, "{line}");
         }
         self.extend_streak(now, (id, advert.destination), advert.id, error);
+        self.count_copy(id, advert);
+    }
+
+    fn count_copy(&mut self, instance: InstanceId, advert: &Transmission) {
+        let earlier = self.last_advert.filter(|last| last.instance == instance && last.id == advert.id);
+        let copies = earlier.map_or(1, |earlier| earlier.copies + 1);
+        self.last_advert = Some(FailedAdvert { instance, id: advert.id, copies });
+
+        let is_release = advert.advert.priority == WirePriority::Release;
+        self.uncounted.push((instance, SendFailure { failed_copies: copies, is_release }));
+    }
+
+    /// Removes the adverts that have failed since the last call from the engine's counters.
+    pub(super) fn correct_counters(&mut self, engine: &mut Engine) {
+        if !self.uncounted.is_empty() {
+            engine.record_send_failures(&std::mem::take(&mut self.uncounted));
+        }
     }
 
     fn log_line(&mut self, now: Instant, id: InstanceId, error: &io::Error) -> Option<String> {
