@@ -10,6 +10,7 @@ mod hostile;
 mod incremental;
 mod limit;
 mod model;
+mod newer_syntax;
 mod process;
 mod reference;
 mod repeated;

@@ -28,6 +28,7 @@ fn lines_are_indented_by_block_depth() {
         // Conditional blocks: one brace closes both alternatives.
         ("@a x 1 {\n@b x 2 {\npriority 1\n}", "@a x 1 {\n@b x 2 {\n    priority 1\n}\n"),
         ("x {\n@a priority  1\n  @^a priority 2\n}", "x {\n    @a priority 1\n    @^a priority 2\n}\n"),
+        ("@ x {\n@  priority  1\n@ }", "@ x {\n    @ priority 1\n@ }\n"),
         // The values of `$NAME=value` definitions are not reformatted.
         (
             "$X=a   b\n$Y=\\\n b  {\\\n  1\\\n }\nx {\n$Y\n  y  $X   z\n}",

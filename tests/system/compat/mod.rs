@@ -4,6 +4,7 @@ mod beside_keepalived;
 pub(crate) mod conformance;
 pub(crate) mod differential;
 mod frr;
+mod newer_syntax;
 mod parity;
 mod scripts;
 mod servers;

@@ -198,7 +198,7 @@ fn script_security_without_a_user_is_a_warning() {
 
 #[test]
 fn an_argument_in_place_of_the_user_of_a_script_is_a_warning() {
-    assert_eq!(codes(&instance("notify_master /bin/systemctl start haproxy")), ["remark"]);
+    assert_eq!(codes(&instance("notify_master /bin/systemctl start haproxy")), ["broken-command"]);
     assert_eq!(codes(&instance("notify_master \"/bin/systemctl start haproxy\" root")), [""; 0]);
 }
 

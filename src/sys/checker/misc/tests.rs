@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
-use vrrpd_model::config::TlsClient;
+use vrrpd_model::config::{Model, TlsClient};
 use vrrpd_proto::balancer::{ProbeKind, ServerProbe};
 
 use super::*;
@@ -58,6 +58,19 @@ async fn a_missing_command_is_reported_for_a_script_without_a_header() {
     let directory = TempDir::new().unwrap();
     let command = program(directory.path(), "/nonexistent\n");
     assert_eq!(run(command, LONG, false).await, Outcome::CommandNotFound);
+}
+
+#[tokio::test]
+async fn with_strict_script_exec_a_script_that_cannot_be_executed_fails() {
+    let mut model = Model::default();
+    model.global.strict_script_exec = true;
+    let programs = Programs::new(ScriptPermissions::of(&model));
+
+    let directory = TempDir::new().unwrap();
+    for text in ["#!/nonexistent\n", "/nonexistent\n"] {
+        let outcome = check(&program(directory.path(), text), LONG, true, &programs).await.unwrap();
+        assert!(matches!(outcome, Outcome::Failed(_)), "{text}: {outcome:?}");
+    }
 }
 
 #[tokio::test]

@@ -118,6 +118,21 @@ async fn exit_statuses_and_fatal_signals_are_reported() {
 }
 
 #[tokio::test]
+async fn with_strict_script_exec_a_script_that_cannot_be_executed_fails() {
+    let mut model = Model::default();
+    model.global.strict_script_exec = true;
+    let mut lab = Fixture::new();
+    lab.runner.set_permissions(ScriptPermissions::of(&model));
+    assert_eq!(lab.outcome_of("#!/nonexistent\n").await, Outcome::NotStarted);
+    assert_eq!(lab.outcome_of("/nonexistent\n").await, Outcome::Exited(127));
+
+    // As in keepalived, a script that validation has disabled stays without effect.
+    let missing = Command { argv: vec!["/nonexistent".to_owned()], account: Some(own_account()) };
+    lab.runner.run(B, &check(Test::Run(missing)), true);
+    assert_eq!(lab.ended().await, (B, Outcome::Refused));
+}
+
+#[tokio::test]
 async fn every_failed_run_reports_its_standard_error() {
     let mut lab = Fixture::new();
     for (text, status, want) in [

@@ -76,7 +76,7 @@ const INSTANCES: &[&str] = &[
     // Address options.
     "virtual_ipaddress {\n10.0.0.100/24 dev eth0 label eth0:vip\n10.0.0.101/24 brd 10.0.0.255 scope global\n\
      10.0.0.102/32 scope link\n10.0.0.103/24 brd +\n10.0.0.104/24 brd -\n10.0.0.105/32 peer 10.0.0.200\n\
-     10.0.0.106/24 preferred_lft 0\n10.0.0.107/24 noprefixroute\n10.0.0.108/24 no_track\n10.0.0.109 dev lo scope host\n}",
+     10.0.0.106/24 preferred_lft 100\n10.0.0.107/24 noprefixroute\n10.0.0.108/24 no_track\n10.0.0.109 dev lo scope host\n}",
     "virtual_ipaddress {\nfe80::100/64\n2001:db8::100/64 home\n2001:db8::101/64 -nodad\n2001:db8::103/128\n\
      2001:db8::104/64 mngtmpaddr\n2001:db8::105/64 noprefixroute\n2001:db8::107/64 dev eth1 scope link\n}",
     "promote_secondaries\nvirtual_ipaddress {\n10.0.0.100/24\n192.168.7.1/24\n192.168.7.2/24\n}",

@@ -17,7 +17,7 @@ use crate::harness::dump_readers::{
 use crate::harness::frames::junk;
 use crate::harness::lab::Lab;
 use crate::harness::node::Node;
-use crate::harness::node::Program::{Peer, Subject};
+use crate::harness::node::Program::{Peer, Subject, Vrrpd};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
 use crate::harness::wire::Wire;
 
@@ -131,6 +131,33 @@ fn monitors_parse_our_dumps_like_those_of_keepalived() {
     for key in ["iname", "ifp_ifname", "vrid", "state", "effective_priority", "vips", "evips", "garp_delay"] {
         assert_eq!(of(&ours.3, key), of(&theirs.3, key), "{key}");
     }
+}
+
+#[test]
+fn an_advert_counts_as_sent_only_if_a_copy_has_left() {
+    let instance = |name: &str, vrid: u8, lines: &str| {
+        format!(
+            "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\nversion 3\nadvert_int 0.1\n{lines}\n\
+             virtual_ipaddress {{\n10.0.0.{vrid}/24\n}}\n}}\n"
+        )
+    };
+    let configuration = instance("multicast", 101, "")
+        + &instance("blocked", 102, "unicast_peer {\n10.0.0.8\n10.0.0.9\n}")
+        + &instance("partly", 103, "unicast_peer {\n10.0.0.7\n10.0.0.8\n10.0.0.9\n}");
+    let lab = Lab::new(1);
+    lab.host(1).output(
+        "nft add table ip block ; add chain ip block adverts { type filter hook output priority 0 ; } ; \
+         add rule ip block adverts meta l4proto 112 ip daddr != 10.0.0.7 drop",
+    );
+    let node = lab.host(1).start(Vrrpd, &configuration);
+    lab.wait(SECONDS, "all instances are MASTER", || node.count_log("Entering MASTER STATE") == 3);
+
+    let sent = || {
+        let stats = exporter_reads_stats(&node.dumps(STATS, "keepalived.stats"));
+        ["multicast", "blocked", "partly"].map(|name| stats[name]["Advertisements/Sent"])
+    };
+    lab.wait(SECONDS, "several adverts", || sent()[2] >= 3);
+    assert_eq!(sent()[..2], [0, 0]);
 }
 
 #[test]

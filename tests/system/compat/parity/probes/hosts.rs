@@ -139,7 +139,7 @@ const WHOLE: &[&str] = &[
     "net_namespace_ipvs vrrpd-nowhere\n@V@",
     "instance \"\"\n@V@",
     "instance a/b\n@V@",
-    "use_pid_dir x\n@V@",
+    "use_pid_dir /run/x\n@V@",
     "$X=a\nvrrp_instance V {\nstate ${_ENV A B}\n}",
     "@other bogus \"x\n@V@",
     "@^node1 bogus \"x\n@V@",

@@ -181,7 +181,6 @@ const VIRTUAL: &[&str] = &[
     "preference 5",
     "inet x from 10.0.0.0/8 table 5 preference 5",
     "inet6 x from 10.0.0.0/8 table 5 preference 5",
-    "inet from 10.0.0.0/8 table 5 preference 5",
     "inet6 from 10.0.0.0/8 table 5 preference 5",
     "inet",
     "inet6 x",
