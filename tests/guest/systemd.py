@@ -141,6 +141,9 @@ def test_states(guest):
     expect("a failed start has a reason", (status, "Result=exit-code" in output), (1, True))
     expect("a unit that waits for its automatic restart has failed", agent(guest, "monitor", "crashing.service")[0], 1)
     expect("a stop cancels the automatic restart", agent(guest, "stop", "crashing.service")[0], 0)
+    status, _ = guest.call("timeout 20 vrrpd __systemd start hanging.service")
+    expect("a start that systemd has given up fails, although systemd repeats it", status, 1)
+    expect("a stop ends the repeated start", agent(guest, "stop", "hanging.service")[0], 0)
 
 
 def test_packaged_unit(guest):
@@ -210,6 +213,8 @@ def test(work, vrrpd):
     guest.add_unit("proxy.service", SERVICE)
     guest.add_unit("skipped.service", "[Unit]\nConditionPathExists=/missing\n[Service]\nExecStart=sleep infinity\n")
     guest.add_unit("crashing.service", "[Service]\nType=forking\nExecStart=false\nRestart=always\nRestartSec=1h\n")
+    guest.add_unit("hanging.service", "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=notify\nExecStart=sleep infinity\n"
+                                      "TimeoutStartSec=2\nRestart=always\nRestartSec=0\n")
     guest.add_unit("once.service", "[Service]\nType=oneshot\nExecStart=sync\n")
     guest.add_unit("late.target", "[Unit]\nAfter=vrrpd.service\n")
     guest.add_unit("late.service", "[Unit]\nAfter=late.target\n[Service]\nExecStart=sleep infinity\n")

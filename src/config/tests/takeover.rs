@@ -64,6 +64,8 @@ fn the_default_timeouts_of_a_systemd_service_outlast_those_of_its_unit() {
         let (reading, _) = on_fake_host(&file(&GOOD.replace("systemd:nginx", lines)));
         let app = &reading.for_start().unwrap().takeovers[0].below[0];
         assert_eq!([app.start_timeout.as_secs(), app.stop_timeout.as_secs()], expected, "{lines}");
+        let is_default = !lines.contains("timeout");
+        assert_eq!([app.has_default_start_timeout, app.has_default_stop_timeout], [is_default; 2]);
     }
 }
 

@@ -22,8 +22,6 @@ const DEFAULT_DURATION: Duration = Duration::from_secs(20);
 
 /// Time added to the timeout of a systemd unit, in which systemd kills the unit's processes and reports the result.
 const UNIT_TIMEOUT_MARGIN: Duration = Duration::from_secs(10);
-/// Longest timeout that is taken from a systemd unit. A unit may have no limit, but a hung start must end in a failover.
-const MAX_UNIT_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Parameters that every OCF agent accepts without listing them in its meta-data.
 const COMMON_PARAMS: [&str; 4] = ["OCF_CHECK_LEVEL", "trace_ra", "trace_file", "trace_dir"];
@@ -224,6 +222,8 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         timeout: timeout.or(metadata.monitor).unwrap_or(DEFAULT_DURATION),
         interval: interval.or(metadata.interval).unwrap_or(DEFAULT_DURATION),
         on_fail,
+        has_default_start_timeout: start_timeout.is_none(),
+        has_default_stop_timeout: stop_timeout.is_none(),
     })
 }
 
@@ -268,11 +268,12 @@ fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (S
     }
 }
 
-/// Returns the default timeouts for a systemd unit. They outlast the unit's own, because systemd continues a start or
-/// stop that vrrpd no longer waits for.
+/// Returns how long a systemd unit is expected to start and stop at most, which bounds the waits for another node. This
+/// node's own calls end with systemd's job, which can take longer.
 fn unit_metadata(timeouts: UnitTimeouts) -> AgentMetadata {
-    let outlast =
-        |timeout: Duration| (timeout.min(MAX_UNIT_TIMEOUT) + UNIT_TIMEOUT_MARGIN).max(DEFAULT_DURATION);
+    let outlast = |timeout: Duration| {
+        timeout.saturating_add(UNIT_TIMEOUT_MARGIN).clamp(DEFAULT_DURATION, VrrpService::MAX_DEFAULT_TIMEOUT)
+    };
     AgentMetadata {
         start: Some(outlast(timeouts.start)),
         stop: Some(outlast(timeouts.stop)),

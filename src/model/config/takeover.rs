@@ -65,6 +65,12 @@ pub struct VrrpService {
     /// `on_fail`: the response to a failure of the service.
     #[serde(default)]
     pub on_fail: OnFail,
+    /// Whether the configuration omits `start_timeout`, so that a start may get up to [`Self::MAX_DEFAULT_TIMEOUT`].
+    #[serde(default)]
+    pub has_default_start_timeout: bool,
+    /// Whether the configuration omits `stop_timeout`, so that a stop may get up to [`Self::MAX_DEFAULT_TIMEOUT`].
+    #[serde(default)]
+    pub has_default_stop_timeout: bool,
 }
 
 /// `on_fail`: the response when a service fails to start or its monitor operation fails.
@@ -88,6 +94,9 @@ pub enum UnmonitoredUnit {
 }
 
 impl VrrpService {
+    /// The longest time to which a default timeout is extended. A hung start must still end in a failover.
+    pub const MAX_DEFAULT_TIMEOUT: Duration = Duration::from_secs(910);
+
     /// Whether two `vrrp_service` blocks describe the same service. Timeouts and intervals are ignored.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.name, &self.agent, &self.params) == (&other.name, &other.agent, &other.params)

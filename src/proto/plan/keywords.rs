@@ -148,14 +148,24 @@ pub(super) fn takeover(old: &VrrpTakeover, new: &VrrpTakeover) -> Vec<String> {
 pub(super) fn service(old: &VrrpService, new: &VrrpService) -> Vec<String> {
     let keywords = differing!(VrrpService, old, new, {
         agent: "agent", params: "params", on_fail: "on_fail"
-    } except { name, start_timeout, stop_timeout, timeout, interval });
+    } except {
+        name, start_timeout, stop_timeout, timeout, interval, has_default_start_timeout, has_default_stop_timeout
+    });
+    let start = |one: &VrrpService| service_timeout(one.start_timeout, one.has_default_start_timeout);
+    let stop = |one: &VrrpService| service_timeout(one.stop_timeout, one.has_default_stop_timeout);
     let values = [
-        seconds("start_timeout", old.start_timeout, new.start_timeout),
-        seconds("stop_timeout", old.stop_timeout, new.stop_timeout),
+        value("start_timeout", start(old), start(new)),
+        value("stop_timeout", stop(old), stop(new)),
         seconds("timeout", old.timeout, new.timeout),
         seconds("interval", old.interval, new.interval),
     ];
     join(values, keywords)
+}
+
+/// A default timeout can be extended, so it differs from a configured one of the same length.
+fn service_timeout(timeout: Duration, is_default: bool) -> String {
+    let seconds = timeout.as_secs_f64();
+    if is_default { format!("{seconds} (default)") } else { seconds.to_string() }
 }
 
 pub(super) fn virtual_server(old: &VirtualServer, new: &VirtualServer) -> Vec<String> {

@@ -32,6 +32,7 @@ mod scaling;
 mod service_commands;
 mod service_preemption;
 mod services;
+mod slow_services;
 mod split_brain;
 mod stalled;
 mod store_loss;

@@ -28,6 +28,8 @@ pub(super) struct ServiceMove {
     force: bool,
     /// `--release`: `maintenance --force` waits only for a peer that reacts to the priority 0 advert.
     release: bool,
+    /// The time by which the wait for the current peer can still be extended, because a service may start slowly.
+    start_extension: Duration,
 }
 
 #[derive(Debug)]
@@ -50,14 +52,30 @@ impl ServiceMove {
         release: bool,
     ) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
-        Self { phase: Phase::Stopping, since: now, until, final_state, force, release }
+        Self {
+            phase: Phase::Stopping,
+            since: now,
+            until,
+            final_state,
+            force,
+            release,
+            start_extension: Duration::ZERO,
+        }
     }
 
     /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
         let until = now + unit.takeovers().time_to_take_over();
         let final_state = AdminOverride::default();
-        Self { phase: Phase::Starting(None), since: now, until, final_state, force: false, release: false }
+        Self {
+            phase: Phase::Starting(None),
+            since: now,
+            until,
+            final_state,
+            force: false,
+            release: false,
+            start_extension: Duration::ZERO,
+        }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -168,6 +186,7 @@ impl ServiceMove {
                 let may_fence = watch.has_changed_peer() || takeovers.has_failed_stop();
                 let fencing = if may_fence { takeovers.time_to_fence() } else { Duration::ZERO };
                 self.until = now + fencing + takeovers.time_to_start_or_resign() + unit.election_timeout();
+                self.start_extension = takeovers.longest_start_extension();
             }
             Some(PeerChange::Failed) => {
                 out.push(CommandEffect::DeferToBackups(first));
@@ -178,6 +197,10 @@ impl ServiceMove {
         let is_confirmed = is_confirmed(watch, unit);
         // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
         let is_stalled = !watch.has_announcement() && expects_announcement(unit);
+        if now >= self.until && is_stalled && master.is_some() && !self.is_final() {
+            // Undoing the move would discard a slow start that the peer still allows.
+            self.until = self.until + std::mem::take(&mut self.start_extension);
+        }
         let is_late = now >= self.until;
         let Some(Peer { address: peer, priority }) = master.filter(|_| change != Some(PeerChange::Exhausted))
         else {

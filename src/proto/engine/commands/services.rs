@@ -161,7 +161,7 @@ impl ServiceCommands {
             affected,
             old_failures: failures(takeover).collect(),
             since: now,
-            time_limit: 2 * takeover.settings().services().map(longest).sum::<Duration>(),
+            time_limit: 2 * takeover.effective_settings().services().map(longest).sum::<Duration>(),
         });
         None
     }

@@ -269,7 +269,8 @@ impl<'a> Unit<'a> {
     /// Returns how long this node may need to preempt a peer.
     pub(super) fn return_timeout(self) -> Duration {
         // With a lease, the peer reads the request from etcd, finishes a running start and stops its services.
-        let lease = self.needs_lease().then(|| self.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME);
+        let lease =
+            self.needs_lease().then(|| self.takeovers().time_for_peer_to_stop() + PREEMPTION_NOTICE_TIME);
         self.election_timeout() + lease.unwrap_or_default()
     }
 

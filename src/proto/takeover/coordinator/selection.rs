@@ -164,8 +164,13 @@ impl<'a> Selection<'a> {
         leases.map(|lease| lease.ttl).max().unwrap_or_default()
     }
 
-    /// Returns the longest time that stopping all services can take.
+    /// Returns the longest time that stopping all services can take on this node.
     pub(crate) fn time_to_stop(self) -> Duration {
+        self.entries().map(|entry| entry.services().effective_settings().longest_stop()).sum()
+    }
+
+    /// Returns the time that a peer with this configuration is expected to need at most to stop all services.
+    pub(crate) fn time_for_peer_to_stop(self) -> Duration {
         self.entries().map(|entry| entry.services().settings().longest_stop()).sum()
     }
 
@@ -175,16 +180,30 @@ impl<'a> Selection<'a> {
         self.time_to_stop() + self.time_to_fence() + self.time_to_restart()
     }
 
-    /// Returns the longest time that probing, stopping and starting every service can take.
+    /// Returns the longest time that probing, stopping and starting every service can take on this node.
     fn time_to_restart(self) -> Duration {
-        let probes: Duration = self.services().map(|service| service.timeout + KILL_TIMEOUT).sum();
-        probes + self.time_to_start_or_resign()
+        let mut total = Duration::ZERO;
+        for takeover in self.takeovers() {
+            for service in takeover.effective_settings().services() {
+                total += service.timeout + service.stop_timeout + service.start_timeout + KILL_TIMEOUT * 3;
+            }
+        }
+        total
     }
 
-    /// Returns the longest time that a peer with this configuration needs to start its services, or to stop
-    /// them again after a failed start. The peer keeps advertising until then.
+    /// Returns the time that a peer with this configuration is expected to need at most to start its services, or to
+    /// stop them again after a failed start. The peer keeps advertising until then.
     pub(crate) fn time_to_start_or_resign(self) -> Duration {
         self.services().map(|service| service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2).sum()
+    }
+
+    /// Returns how much longer a peer can take to add the VIPs, if it has extended its default start timeouts.
+    pub(crate) fn longest_start_extension(self) -> Duration {
+        self.takeovers()
+            .flat_map(|takeover| &takeover.settings().above)
+            .filter(|service| service.has_default_start_timeout)
+            .map(|service| VrrpService::MAX_DEFAULT_TIMEOUT.saturating_sub(service.start_timeout))
+            .sum()
     }
 
     /// Returns the time for the two attempts that a new master makes to fence a node.

@@ -2,6 +2,7 @@
 
 mod backoff;
 mod call;
+mod default_timeouts;
 mod failures;
 pub mod ocf;
 mod sequence;

@@ -101,6 +101,13 @@ impl Takeover {
         &self.settings
     }
 
+    /// Returns the settings with the timeouts that apply to the next start and stop of each service on this node.
+    pub fn effective_settings(&self) -> VrrpTakeover {
+        let mut above: Vec<_> = self.services.iter().map(Service::effective_settings).collect();
+        let below = above.split_off(self.settings.above.len());
+        VrrpTakeover { above, below, ..self.settings.clone() }
+    }
+
     /// Applies a reload. An unchanged service keeps running. A removed or changed service is stopped, and the
     /// services after it are restarted.
     pub fn reconfigure(&mut self, settings: VrrpTakeover) {

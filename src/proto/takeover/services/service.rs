@@ -9,7 +9,8 @@ use vrrpd_model::units::Instant;
 
 use super::backoff::Backoff;
 use super::call::{Call, CallOutcome};
-use super::{CallId, CallResult, Failure, ServiceCommand, ServiceState, ServiceStatus, Task};
+use super::default_timeouts::DefaultTimeouts;
+use super::{CallId, CallResult, Failure, FailureCause, ServiceCommand, ServiceState, ServiceStatus, Task};
 
 /// The last known state of a service on this node. Stored in the state file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +37,8 @@ pub(super) struct ServiceFailures {
     /// The service has not run since its last failed `start` or `monitor` action.
     is_failed: bool,
     backoff: Backoff,
+    #[serde(default)]
+    timeouts: DefaultTimeouts,
 }
 
 /// What the result of one service's resource agent means for its whole `vrrp_takeover` block.
@@ -101,6 +104,11 @@ impl Service {
 
     pub(super) fn settings(&self) -> &Arc<VrrpService> {
         &self.settings
+    }
+
+    /// Returns the settings with the timeouts that apply to the next start and stop.
+    pub(super) fn effective_settings(&self) -> Arc<VrrpService> {
+        self.failures.timeouts.apply(&self.settings)
     }
 
     pub(super) fn name(&self) -> &str {
@@ -218,13 +226,13 @@ impl Service {
         }
         let id = CallId::allocate(next);
         self.adopt(id, task, now);
-        out.push(ServiceCommand::Call(id, self.settings.clone(), task));
+        out.push(ServiceCommand::Call(id, self.effective_settings(), task));
     }
 
     /// Waits for a resource agent that has been running since `since`.
     pub(super) fn adopt(&mut self, id: CallId, task: Task, since: Instant) {
         self.monitor_at = None;
-        self.call = Some(Call::new(id, task, since, &self.settings));
+        self.call = Some(Call::new(id, task, since, &self.effective_settings()));
     }
 
     pub(super) fn monitor_if_due(&mut self, now: Instant, next_id: &mut u32, out: &mut Vec<ServiceCommand>) {
@@ -286,11 +294,12 @@ impl Service {
         }
     }
 
-    /// Forgets all failures of the service and checks it again.
+    /// Forgets all failures of the service and checks it again. Raised timeouts stay, or the next attempt would fail too.
     pub(super) fn clean_up(&mut self, now: Instant) {
         // Without this flag, the recovery of a retrying service would take the VIP down.
         let is_failed = self.is_retrying() && self.may_run();
-        self.failures = ServiceFailures { is_failed, ..ServiceFailures::default() };
+        let timeouts = self.failures.timeouts.clone();
+        self.failures = ServiceFailures { is_failed, timeouts, ..ServiceFailures::default() };
         self.retry_now(now);
         self.verify(now);
     }
@@ -352,7 +361,8 @@ impl Service {
 
     /// Enforces the timeout of the service's running resource agent.
     pub(super) fn poll(&mut self, now: Instant, cx: Context<'_>, out: &mut Vec<ServiceCommand>) -> Effect {
-        let outcome = self.call.as_mut().and_then(|call| call.poll(now, &self.settings, cx.is_active, out));
+        let Some(call) = &mut self.call else { return Effect::None };
+        let outcome = call.poll(now, &self.failures.timeouts.apply(&self.settings), cx.is_active, out);
         outcome.map_or(Effect::None, |outcome| self.apply(now, cx, outcome))
     }
 
@@ -364,6 +374,8 @@ impl Service {
 
     fn apply(&mut self, now: Instant, context: Context<'_>, outcome: CallOutcome) -> Effect {
         let Some(call) = self.call.take() else { return Effect::None };
+        self.adjust_timeout(now, context, &call, &outcome);
+
         let (takeover, name) = (context.takeover, &self.settings.name);
         match (call.task(), outcome) {
             (_, CallOutcome::Cancelled) | (Task::Monitor, CallOutcome::Unknown) => {}
@@ -414,6 +426,22 @@ impl Service {
             }
         }
         Effect::None
+    }
+
+    fn adjust_timeout(&mut self, now: Instant, context: Context<'_>, call: &Call, outcome: &CallOutcome) {
+        let (task, timeouts) = (call.task(), &mut self.failures.timeouts);
+        if *outcome == CallOutcome::Success {
+            timeouts.record_success(task, &self.settings, now.since(call.since()));
+        } else if let CallOutcome::Failed(Failure { cause: FailureCause::Timeout, .. }) = outcome
+            && let Some(limit) = timeouts.record_timeout(task, &self.settings)
+        {
+            warn!(
+                "({}) service {} exceeded the default `{task}_timeout`; its next {task} may take {} s",
+                context.takeover,
+                self.settings.name,
+                limit.as_secs()
+            );
+        }
     }
 
     fn apply_probe(&mut self, context: Context<'_>, outcome: CallOutcome) -> Effect {

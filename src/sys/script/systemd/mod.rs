@@ -86,8 +86,15 @@ pub fn systemd_role(args: impl IntoIterator<Item = OsString>) -> u8 {
 
 fn start(unit: &str) -> Result<(), Error> {
     let job = Job::start(unit)?.wait()?;
+
     // systemctl also succeeds when a `Condition...=` has skipped the start.
-    match settled_state(unit)? {
+    let state = match systemctl::state(unit)? {
+        Some(state) => state,
+        None if job.succeeded => settled_state(unit)?,
+        // With `Restart=`, systemd may repeat a failing start for ever.
+        None => State::Restarting("starting or stopping again".to_owned()),
+    };
+    match state {
         State::Running => {
             order_for_shutdown(unit);
             Ok(())
@@ -103,7 +110,7 @@ fn start(unit: &str) -> Result<(), Error> {
 fn monitor(unit: &str) -> Result<(), Error> {
     match settled_state(unit)? {
         State::Running => {
-            // The unit may have been started by hand, or by a version that wrote no drop-ins.
+            // The unit may have been started by hand.
             order_for_shutdown(unit);
             Ok(())
         }

@@ -25,6 +25,8 @@ fn service(name: &str) -> Arc<VrrpService> {
         timeout: 2 * second,
         interval: 10 * second,
         on_fail: OnFail::Failover,
+        has_default_start_timeout: false,
+        has_default_stop_timeout: false,
     })
 }
 
