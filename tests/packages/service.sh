@@ -19,6 +19,8 @@ check() {
 address() { ip -o address show dev lan0 | grep -q '10\.0\.0\.100/24'; }
 no_address() { ! address; }
 logged() { journalctl -b --no-pager -t "$1" | grep -q "$2"; }
+# upgrade_warns NAME COUNT
+upgrade_warns() { test "$(/usr/lib/vrrpd/upgrade-service "$1.service" 2>&1 | grep -c 'STILL RUNS')" = "$2"; }
 journal_of() { journalctl -b --no-pager -u "$1" | tail -n 20; }
 
 ip link add lan0 type veth peer name lan1
@@ -48,6 +50,10 @@ for name in keepalived vrrpd; do
     check "in the same process" test "$main" = "$(systemctl show -p MainPID --value $name)"
     check "$name holds the VIP after the upgrade" address
     check "$name is active" systemctl is-active $name
+    check "a successful upgrade has no warning" upgrade_warns $name 0
+    echo 'vrrp_instance broken {' >> /etc/keepalived/keepalived.conf
+    check "a refused upgrade has a warning" upgrade_warns $name 1
+    check "and restarts nothing" test "$main" = "$(systemctl show -p MainPID --value $name)"
     [ $failed = 0 ] || journal_of $name
 done
 check "the other name's service has ended" sh -c '! systemctl is-active keepalived'
