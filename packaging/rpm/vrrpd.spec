@@ -133,9 +133,6 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 /usr/lib/debug
 
 %files keepalived
-# The installed vrrpd may be 0.9.0, which does not own these files.
-%ghost %config(noreplace) %verify(not mode user group) /etc/keepalived/keepalived.conf
-%ghost %config(noreplace) %verify(not mode user group) /etc/sysconfig/keepalived
 /usr/sbin/keepalived
 /usr/bin/genhash
 %{_unitdir}/keepalived.service

@@ -28,7 +28,8 @@ ROUNDS = int(os.environ.get("ROUNDS", "3"))
 # In seconds: the limits that the READMEs state.
 FAILURE_LIMIT = 0.6
 PROBE_LIMIT = 10
-LAST_RELEASE = "0757ba81"
+# The commit with the files that the README of the HAProxy pair converts.
+VRRP_2_FILES = "0757ba81"
 
 
 def outage_of(pair, failure, needs_backend=False):
@@ -186,7 +187,7 @@ def conversion(nodes):
     with booted_pair(HAPROXY, nodes) as pair:
         for node in pair.nodes:
             for name in "keepalived.conf", "haproxy.cfg", "nftables.nft", "ufw.sh":
-                source = f"{LAST_RELEASE}:examples/haproxy-pair/{name}"
+                source = f"{VRRP_2_FILES}:examples/haproxy-pair/{name}"
                 text = subprocess.check_output(["git", "-C", REPOSITORY, "show", source], text=True)
                 node.node.write(f"{DIRECTORY}/{name}", text)
         pair.set_up()

@@ -1,7 +1,7 @@
 """The scenario in which both nodes of an HAProxy pair are rebooted by the procedure in docs/guides/maintenance.md.
 
-The pair is prepared as the guide of version 1.1.0 describes, without `notify_drain`. HAProxy balances over an
-application on each node, so the new master also connects to the draining one.
+The pair has no `notify_drain`. HAProxy balances over an application on each node, so the new master also connects to
+the draining one.
 """
 
 import contextlib

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 . tests/setup/common.sh
 
 # tests/system/harness/downloads.rs also names the last release.
-last_release=0757ba81
+last_release=27faaa65
 
 extract_source() {
     mkdir source

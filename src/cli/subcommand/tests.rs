@@ -296,12 +296,6 @@ fn commands_round_trip_through_their_requests() {
 }
 
 #[test]
-fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
-    let (_, body) = command("switchover web").to_request();
-    assert!(!body.contains("force") && !body.contains("\"to\""), "{body}");
-}
-
-#[test]
 fn incomplete_or_contradictory_commands_are_usage_errors() {
     for line in [
         "reload web",

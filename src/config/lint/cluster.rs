@@ -89,7 +89,7 @@ fn is_allowed(nodes: &[Member<'_>], finding: &Finding) -> bool {
 
 fn settings_with_secrets(model: &Model) -> NodeSettings {
     let mut settings = NodeSettings::of(model);
-    settings.takeovers = Some(model.takeovers.iter().map(TakeoverSettings::with_secrets).collect());
+    settings.takeovers = model.takeovers.iter().map(TakeoverSettings::with_secrets).collect();
     for (compared, instance) in settings.instances.iter_mut().zip(&model.instances) {
         compared.secrets = instance.authentication.clone();
         if let Authentication::Hmac(hmac) = &mut compared.secrets {

@@ -95,14 +95,12 @@ fn services_and_fence_blocks_are_compared_without_reporting_credentials() {
         let codes = findings.iter().map(|(_, found)| found.code).filter(|code| code.contains("differ"));
         assert_eq!(Vec::from_iter(codes), expected, "{old}");
 
-        let mut reported = models.each_ref().map(NodeSettings::of);
+        let reported = models.each_ref().map(NodeSettings::of);
         if old == "password one" {
             assert_eq!(reported[0], reported[1]);
         } else {
             assert_eq!(differences(&reported), expected, "{old}");
         }
-        reported[1].takeovers = None;
-        assert_eq!(differences(&reported), [""; 0], "an older version is not compared");
     }
 }
 

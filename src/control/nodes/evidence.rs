@@ -93,10 +93,6 @@ impl Evidence {
                 let reason = format!("the client probe on {label} is paused: {}", pause.reason);
                 if pause.awaits_master { Self::Awaited(reason) } else { Self::NoObserver(Some(reason)) }
             }
-            // Version 1.2.0 does not report a paused probe.
-            None if member.own().probe != OwnProbe::None && report.master.is_none() => {
-                Self::Awaited(format!("{label} receives no adverts"))
-            }
             None => Self::NoObserver(None),
         }
     }

@@ -25,7 +25,7 @@ impl<'a> NodeConfig<'a> {
                 config.groups.entry(member).or_insert(group);
             }
         }
-        for takeover in settings.takeovers.iter().flatten() {
+        for takeover in &settings.takeovers {
             config.takeover_members.extend(takeover.members().iter().map(String::as_str));
         }
         config

@@ -140,8 +140,8 @@ impl<'a> OwnMember<'a> {
             // The report is from before the takeover.
             _ if !master.is_master() => Some(self.startup_end()),
             Some(at) => Some(self.cluster.local_time(master.node, at).min(self.startup_end())),
-            // Version 1.2.0 reports neither field.
-            None => (report.notifies || self.own.has_master_scripts).then(|| self.startup_end()),
+            // The scripts are still running.
+            None => Some(self.startup_end()),
         }
     }
 

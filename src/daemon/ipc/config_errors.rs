@@ -95,7 +95,7 @@ impl Entry {
     /// Hashes the message without the name of its block, so that a copy of the block has the same error.
     ///
     /// An upgrade or rollback compares this hash with those in the [`ErrorBaseline`] of another release. It must
-    /// therefore be computed from the text, exactly as 1.2.0 does.
+    /// therefore be computed from the text, exactly as the last release does.
     fn message_digest(&self) -> u64 {
         let without_name = |kind| Some(self.text.strip_prefix(kind)?.split_once("` ")?.1);
         let of_block = ["vrrp_instance `", "vrrp_sync_group `"].into_iter().find_map(without_name);

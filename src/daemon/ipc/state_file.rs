@@ -25,10 +25,10 @@ use vrrpd_sys::os::SharedWords;
 
 use super::host_id::host_id;
 use super::state_records::{
-    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, DELAYED_DRAIN_SCRIPT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS,
-    HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS,
-    SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition,
-    condition_word, name_hash, read_whole, session_word, state_word,
+    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, DELAYED_DRAIN_SCRIPT, GROUP, HEADER_WORDS, HEARTBEAT, LEASE,
+    LEASE_UNTIL, LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN,
+    SESSION_UNKNOWN, SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word,
+    name_hash, read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
@@ -217,7 +217,6 @@ impl StateWriter {
         let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
         let count = count
             + groups.len()
-            + 1
             + (MAX_SCRIPTS + 1) * scripts.len()
             + with_ah.len()
             + checks.len()
@@ -244,7 +243,6 @@ impl StateWriter {
             self.write(offset + 2, &[GROUP]);
             offset = self.write(offset, &[key, 0, GROUP + previous.groups.get(&key).map_or(0, state_word)]);
         }
-        offset = self.write(offset, &HAS_NOTIFICATIONS);
         for name in sessions {
             let up = previous.sessions.get(&name_hash(name)).copied();
             self.sessions.insert(name.clone(), offset);

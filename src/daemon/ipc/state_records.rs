@@ -56,21 +56,19 @@ pub(crate) const LEASE_UNTIL: u64 = 65;
 pub(crate) const CHECK_UNKNOWN: u64 = 68;
 const CHECK_DOWN: u64 = 69;
 const CHECK_UP: u64 = 70;
-/// A record that shows that the writer saves sync groups and notify scripts. Without it, 1.2.0 would infer them
-/// from the instances and the running processes.
-pub(crate) const HAS_NOTIFICATIONS: [u64; RECORD_WORDS] = [0, 0, 71];
+// Type 71 is reserved: the files of versions up to 2.0.0 have such a record.
 /// A sync group's record holds its name hash, and this number plus the state field of an instance's record.
 pub(crate) const GROUP: u64 = 72;
 /// Record type of a notify script that may still be running. The record holds the hash that identifies its instance or
 /// sync group, and a [`ProcessId`] or 0.
 pub(crate) const NOTIFY_SCRIPT: u64 = 76;
-/// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started. Versions up to 0.9.0 ignore it.
+/// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started.
 const OVERTAKEN_SCRIPT: u64 = 77;
 /// Record type of an instance with `auth_type AH`. The record holds its key hash, and the last sequence number that it
-/// has sent or 0. Versions up to 1.1.0 ignore it.
+/// has sent or 0.
 pub(crate) const AH_SEQUENCE: u64 = 78;
 /// Record type of an instance or sync group with notify scripts. The record holds the hash that identifies it, and 1
-/// while its `notify_drain` waits for a client probe. Versions up to 1.2.0 ignore it.
+/// while its `notify_drain` waits for a client probe.
 pub(crate) const DELAYED_DRAIN_SCRIPT: u64 = 79;
 /// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
 /// MASTER, FAULT, BACKUP and MASTER.
@@ -267,7 +265,6 @@ impl Records {
             entries.extend(scripts.iter().map(|script| script.to_record(key)));
         }
         entries.extend(self.delayed_drain_scripts.iter().map(|&key| [key, 1, DELAYED_DRAIN_SCRIPT]));
-        entries.push(HAS_NOTIFICATIONS);
 
         for (&key, &is_up) in &self.sessions {
             entries.push([key, 0, session_word(is_up)]);

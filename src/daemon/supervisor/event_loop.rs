@@ -779,7 +779,7 @@ impl<'a> Supervisor<'a> {
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
         handover.default_file = self.options.default_file;
-        handover.config_id = Some(self.options.config.config_id.clone());
+        handover.config_id.clone_from(&self.options.config.config_id);
         handover.error_baseline = Some(self.config.errors.baseline());
         handover.moves = self.commands.moves().records().clone();
         self.reload.save(&mut handover);

@@ -51,7 +51,7 @@ pub fn inventory(bytes: &[u8], model: &Model) {
 pub fn handover(bytes: &[u8], model: &Model) -> Option<(Vec<ReplayState>, Vec<InstanceTransition>)> {
     let handover = UpgradeHandover::read(bytes).ok()?;
     assert!(UpgradeHandover::read(&json(&handover)).is_ok());
-    drop((handover.differs_from(model), handover.check_version(), KernelEntries::all_of(&handover.model)));
+    drop((handover.differs_from(model), KernelEntries::all_of(&handover.model)));
     let mut alerts = NodeAlerts::default();
     alerts.restore(&handover.node_alerts);
     alerts.configure(model);

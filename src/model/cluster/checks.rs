@@ -21,9 +21,7 @@ struct TrackedChecks<'s> {
 pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<Inconsistency>) {
     let mut known = Vec::new();
     for &member in router.members() {
-        if let Some(checks) = &member.instance.checks {
-            known.push(TrackedChecks { member, names: checks.iter().collect() });
-        }
+        known.push(TrackedChecks { member, names: member.instance.checks.iter().collect() });
     }
     let Some(most) = known.iter().max_by_key(|checks| checks.names.len()) else { return };
 
@@ -58,7 +56,7 @@ mod tests {
     use crate::units::{AdvertInterval, Centiseconds, Vrid};
 
     #[test]
-    fn a_version_that_reports_no_checks_is_not_compared() {
+    fn only_the_number_of_checks_must_agree() {
         let interval = AdvertInterval::V3(Centiseconds::new(100).unwrap());
         let instance =
             InstanceSettings::of(&VrrpInstance::with_defaults("web", Vrid::new(51).unwrap(), interval), None);
@@ -70,8 +68,8 @@ mod tests {
             }],
             ..NodeSettings::default()
         };
-        for (checks, differs) in [(Some(Vec::new()), true), (None, false)] {
-            let settings = [with(Some(vec!["haproxy".to_owned()])), with(checks)];
+        for (checks, differs) in [(Vec::new(), true), (vec!["proxy".to_owned()], false)] {
+            let settings = [with(vec!["haproxy".to_owned()]), with(checks)];
             let comparison =
                 Comparison::new(&settings.each_ref().map(|settings| Node { name: "", settings }));
             assert_eq!(

@@ -36,9 +36,9 @@ pub struct NodeSettings {
     pub sync_groups: Vec<GroupSettings>,
     /// The virtual servers, or `None` if they are not known and therefore not compared.
     pub virtual_servers: Option<Vec<ServerSettings>>,
-    /// The `vrrp_takeover` blocks; `None` from a version that does not report them.
-    pub takeovers: Option<Vec<TakeoverSettings>>,
-    /// `lvs_sync_daemon`; `None` without one, and from a version that does not report it.
+    /// The `vrrp_takeover` blocks.
+    pub takeovers: Vec<TakeoverSettings>,
+    /// `lvs_sync_daemon`; `None` without one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_daemon: Option<SyncSettings>,
     /// The addresses in the `nodes` line.
@@ -66,7 +66,7 @@ pub struct InstanceSettings {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) nopreempt: bool,
     pub(super) transport: Transport,
-    /// `None` without a VMAC, and from a version that does not report it.
+    /// `None` without a VMAC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) vmac: Option<VmacSettings>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,10 +84,10 @@ pub struct InstanceSettings {
     pub(super) excluded: Vec<IpAddr>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lease: Option<LeaseSettings>,
-    /// The names of the tracked scripts, processes and files; `None` from a version that does not report them.
+    /// The names of the tracked scripts, processes and files.
     #[serde(default)]
-    pub(super) checks: Option<Vec<String>>,
-    /// `drain_connections`; `None` without it, as on a version that does not have the keyword.
+    pub(super) checks: Vec<String>,
+    /// `drain_connections`; `None` without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) drain_seconds: Option<u64>,
     /// The password or the HMAC keys, as far as they are to be compared. Empty unless the caller fills it in, and never
@@ -187,7 +187,7 @@ impl NodeSettings {
             instances,
             sync_groups,
             virtual_servers: Some(ServerSettings::of_each(model.virtual_servers.iter(), model).collect()),
-            takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
+            takeovers: model.takeovers.iter().map(TakeoverSettings::of).collect(),
             sync_daemon: model.global.balancing.sync_daemon.as_ref().map(SyncSettings::of),
             nodes: model.global.nodes.clone(),
             allowed_lints: model.allowed_lints.clone(),
@@ -199,7 +199,7 @@ impl NodeSettings {
         let instances = self.instances.iter_mut().flat_map(InstanceSettings::texts_mut);
         let groups = self.sync_groups.iter_mut().flat_map(GroupSettings::texts_mut);
         let servers = self.virtual_servers.iter_mut().flatten().flat_map(ServerSettings::texts_mut);
-        let takeovers = self.takeovers.iter_mut().flatten().flat_map(TakeoverSettings::texts_mut);
+        let takeovers = self.takeovers.iter_mut().flat_map(TakeoverSettings::texts_mut);
         instances.chain(groups).chain(servers).chain(takeovers)
     }
 
@@ -235,7 +235,7 @@ impl InstanceSettings {
             addresses: addresses(&instance.addresses),
             excluded: addresses(&instance.excluded),
             lease,
-            checks: Some(check_names(instance)),
+            checks: check_names(instance),
             drain_seconds: instance.drain_connections.map(|time| time.as_secs()),
             secrets: Authentication::None,
         }
@@ -280,8 +280,7 @@ impl InstanceSettings {
 
     fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let lease = self.lease.as_mut().map(|lease| &mut lease.name);
-        let checks = self.checks.iter_mut().flatten();
-        std::iter::once(&mut self.name).chain(lease).chain(checks)
+        std::iter::once(&mut self.name).chain(lease).chain(&mut self.checks)
     }
 }
 

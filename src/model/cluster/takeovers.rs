@@ -17,10 +17,8 @@ pub(super) fn compare(nodes: &[Node<'_>], routers: &[Vec<Router<'_>>], found: &m
     let mut blocks = Blocks::new(nodes, &empty);
 
     for router in routers.iter().flatten() {
-        let mut known =
-            router.members().iter().filter(|member| nodes[member.node].settings.takeovers.is_some());
-        let Some(&first) = known.next() else { continue };
-        for &second in known {
+        let Some((&first, others)) = router.members().split_first() else { continue };
+        for &second in others {
             let on_first = blocks.take(first, second.node);
             let on_second = blocks.take(second, first.node);
             let (Some(on_first), Some(on_second)) = (on_first, on_second) else { continue };
@@ -64,7 +62,7 @@ impl<'s> Blocks<'s> {
         let mut all = Vec::new();
         let mut positions = HashMap::new();
         for (node, Node { settings, .. }) in nodes.iter().enumerate() {
-            for block in settings.takeovers.iter().flatten() {
+            for block in &settings.takeovers {
                 for name in block.members() {
                     positions.insert(InstanceId { node, name }, all.len());
                 }

@@ -96,8 +96,8 @@ impl fmt::Display for DrainWarning {
             ),
             Self::Unconfirmed => f.write_str(
                 "no query of the new master arrives: the network drops packets with foreign source addresses, as IP \
-                 source guard does, or that node lacks `drain_connections`, or runs keepalived or an older vrrpd; \
-                 run this version with the keyword on all nodes and turn off source guard on their ports, or remove \
+                 source guard does, or that node lacks `drain_connections`, or runs keepalived; \
+                 run vrrpd with the keyword on all nodes and turn off source guard on their ports, or remove \
                  the keyword",
             ),
             Self::NoLongerForwarded => f.write_str(

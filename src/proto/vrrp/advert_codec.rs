@@ -284,7 +284,7 @@ impl AdvertCodec {
 /// backup compares only the number in the adverts of its master.
 fn lists_own_addresses(election: &Election, from: IpAddr, advert: &ReceivedAdvert<'_>) -> bool {
     let settings = election.settings();
-    // keepalived 2.4 and vrrpd 1.0.0 leave repeated entries out.
+    // keepalived 2.4 leaves repeated entries out.
     let distinct = settings.addresses.len();
     if advert.listing.count() != distinct && advert.listing.count() != distinct + settings.repeated.len() {
         return false;

@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 /// The commit of the last release, which `tests/setup/released.sh` also names.
-const LAST_RELEASE: &str = "0757ba81";
+const LAST_RELEASE: &str = "27faaa65";
 
 /// Returns the path of `name` in the download directory. Panics if it does not exist.
 pub(crate) fn path(name: &str) -> PathBuf {

@@ -44,8 +44,7 @@ struct AdminFile {
     /// The kernel's boot ID when the maintenance file was written, used to detect a reboot.
     boot: String,
     instances: Vec<InstanceEntry>,
-    /// The services that an operator has set to unmanaged. Versions without `vrrpd service` ignore this
-    /// field.
+    /// The services that an operator has set to unmanaged.
     #[serde(default)]
     unmanaged_services: Unmanaged,
 }

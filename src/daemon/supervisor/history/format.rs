@@ -1,7 +1,7 @@
 //! The format of the history file: a header line, then one line of JSON for each state change, oldest first.
 //!
 //! Other versions read the file, so the JSON names must not change, and a new field needs a default. Secrets go
-//! only into the `full_` fields, which older releases ignore, so that a rollback cannot publish them.
+//! only into the `full_` fields.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,8 +49,8 @@ struct InstanceLine {
     identity: Option<Identity>,
     state: State,
     reason: Reason,
-    /// Marks a `reason` of [`Reason::Switchover`] that stands for [`Reason::ClientProbe`], which 1.2.0 cannot parse.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Marks a `reason` of [`Reason::Switchover`] that stands for [`Reason::ClientProbe`]. Only 2.0.0 writes it.
+    #[serde(default, skip_serializing)]
     client_probe: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cause: Option<Redacted>,
@@ -100,10 +100,6 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
         Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }) => {
             let unix_ms = unix_ms(at, earlier_run);
             let full_cause = cause.as_ref().and_then(Redacted::full);
-            let (reason, client_probe) = match reason {
-                Reason::ClientProbe(peer) => (Reason::Switchover(peer), true),
-                reason => (reason, false),
-            };
             serde_json::to_vec(&InstanceLine {
                 unix_ms,
                 at,
@@ -111,7 +107,7 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
                 identity,
                 state,
                 reason,
-                client_probe,
+                client_probe: false,
                 cause,
                 full_cause,
                 redacted: true,
@@ -216,15 +212,16 @@ mod tests {
     }
 
     #[test]
-    fn an_automatic_switchover_is_stored_with_a_reason_that_an_older_release_knows() {
+    fn an_automatic_switchover_is_read_as_this_version_and_as_2_0_0_store_it() {
         let change = |reason| InstanceTransition { reason, ..instance_changes(SAMPLE).swap_remove(3) };
         let automatic = Entry::Instance(change(Reason::ClientProbe(None)));
-        let manual = Entry::Instance(change(Reason::Switchover(None)));
 
-        let line = encode_line(automatic.clone(), Duration::ZERO).unwrap();
-        assert_eq!(decode_instance(&line), Some(automatic));
-        let without_flag = String::from_utf8(line).unwrap().replace("\"client_probe\":true,", "");
-        assert_eq!(decode_instance(without_flag.as_bytes()), Some(manual));
+        let line = String::from_utf8(encode_line(automatic.clone(), Duration::ZERO).unwrap()).unwrap();
+        assert_eq!(decode_instance(line.as_bytes()), Some(automatic.clone()));
+
+        let flagged = line.replace(r#"{"ClientProbe":null}"#, r#"{"Switchover":null},"client_probe":true"#);
+        assert_ne!(flagged, line);
+        assert_eq!(decode_instance(flagged.as_bytes()), Some(automatic));
     }
 
     #[test]

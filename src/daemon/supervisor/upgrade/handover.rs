@@ -30,8 +30,8 @@ use crate::daemon::supervisor::kernel_model::kernel_part;
 
 /// Version of the handover format.
 const FORMAT: u32 = 1;
-/// The oldest version whose running daemon this binary can replace.
-const OLDEST_PREDECESSOR: [u32; 3] = [1, 2, 0];
+/// The oldest version that this binary can replace, or be replaced by, while the daemon runs.
+const OLDEST_COMPATIBLE: [u32; 3] = [2, 0, 0];
 /// Name and version of this binary.
 pub(super) const VERSION: &str = ProgramName::Vrrpd.with_version();
 
@@ -64,9 +64,6 @@ pub(crate) struct UpgradeHandover {
     pub(crate) settings: Vec<ChangedSetting>,
     /// Health checks that were ignored until their first success, and have succeeded.
     pub(crate) proven: Vec<Test>,
-    /// Always empty. Without this field, 1.2.0 would ignore some failing health checks after a rollback.
-    #[serde(skip_deserializing)]
-    ignored_checks: [Test; 0],
     pub(crate) instances: Vec<SavedInstance>,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
@@ -83,10 +80,6 @@ pub(crate) struct UpgradeHandover {
     /// Hashes of the running configuration and its errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error_baseline: Option<ErrorBaseline>,
-    /// Always true. It tells 1.2.0 that the writer rejects an upgrade that would apply an unsafe edit of a
-    /// `vrrp_takeover` block, and keeps the maintenance of an instance whose key a reload changes.
-    #[serde(default)]
-    previews_edits: bool,
     /// The summary of the edits that the upgrade applies, for its reply.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) plan: String,
@@ -96,9 +89,8 @@ pub(crate) struct UpgradeHandover {
     /// The limits of automatic switchovers, and the warnings about failed moves.
     #[serde(default, skip_serializing_if = "MoveRecords::is_empty")]
     pub(crate) moves: MoveRecords,
-    /// The ID that selected the `@ID` lines of the running configuration; `None` from 1.2.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) config_id: Option<String>,
+    /// The ID that selected the `@ID` lines of the running configuration.
+    pub(crate) config_id: String,
 }
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.
@@ -228,7 +220,7 @@ pub(crate) enum HandoverError {
     #[error("{VERSION} cannot read the state file format of {version}; restart the daemon instead")]
     UnknownStateFile { version: String },
     #[error(
-        "the running daemon is {version}, and an upgrade without a failover needs at least 1.2.0. Install 1.2.0 and \
+        "the running daemon is {version}, and an upgrade without a failover needs at least 2.0.0. Install 2.0.0 and \
          upgrade to it first, or restart the daemon, which causes a failover on a master"
     )]
     TooOld { version: String },
@@ -285,7 +277,6 @@ impl UpgradeHandover {
             place: model.global.place.clone(),
             pid_files: pid_files.clone(),
             model: stored,
-            previews_edits: true,
             ..Self::default()
         }
     }
@@ -297,16 +288,6 @@ impl UpgradeHandover {
         new.instances != old.instances
             || new.statics != old.statics
             || new.global.firewall != old.global.firewall
-    }
-
-    /// Checks that this binary can replace the version that wrote the handover.
-    pub(crate) fn check_version(&self) -> Result<(), HandoverError> {
-        match version_number(&self.version) {
-            Some(number) if number < OLDEST_PREDECESSOR => {
-                Err(HandoverError::TooOld { version: self.version.clone() })
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Serializes the handover into the file that the next binary receives as its standard input.
@@ -326,6 +307,10 @@ impl UpgradeHandover {
         if format != FORMAT {
             return Err(HandoverError::UnknownFormat { version, format });
         }
+        if is_too_old(&version) {
+            return Err(HandoverError::TooOld { version });
+        }
+
         let handover: Self = serde_json::from_slice(text)?;
         if handover.state_file_magic != MAGIC {
             return Err(HandoverError::UnknownStateFile { version });
@@ -334,7 +319,12 @@ impl UpgradeHandover {
     }
 }
 
-/// Returns the major, minor and patch number in a text such as `vrrpd v1.2.0`.
+/// Whether a running daemon cannot switch between `version` and this binary.
+pub(super) fn is_too_old(version: &str) -> bool {
+    version_number(version).is_some_and(|number| number < OLDEST_COMPATIBLE)
+}
+
+/// Returns the major, minor and patch number in a text such as `vrrpd v2.0.0`.
 fn version_number(version: &str) -> Option<[u32; 3]> {
     let mut numbers = version.strip_prefix("vrrpd v")?.split(['.', '-', '+']);
     let mut next = || numbers.next()?.parse().ok();

@@ -21,7 +21,7 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use vrrpd_model::config::Model;
 
-use super::handover::{HandoverError, UpgradeHandover, VERSION};
+use super::handover::{HandoverError, UpgradeHandover, VERSION, is_too_old};
 use super::renamed_host::{self, RenamedHost};
 use crate::cli::{self, Action, Options, ProgramName};
 use crate::daemon::process::exec;
@@ -48,10 +48,10 @@ const MAX_CONFIG: u64 = 1 << 30;
 #[derive(Debug, Serialize, Deserialize)]
 struct Hello {
     version: String,
-    /// Whether the new binary tells the rollback process to exit once the upgrade is complete.
+    /// Always true. Version 2.0.0 refuses to upgrade to a binary without this field.
     #[serde(default)]
     dismisses: bool,
-    /// Whether the new binary runs the notify scripts that the checker process has left queued.
+    /// Always true. Version 2.0.0 requires this field too.
     #[serde(default)]
     resumes_scripts: bool,
 }
@@ -126,7 +126,7 @@ pub(super) async fn check(
         .map_err(|error| PreflightError::NotStarted(path.clone(), error))?;
     let error_output = tokio::spawn(first_line(stderr));
     let mut stdout = BufReader::new(stdout);
-    let Hello { version, dismisses, resumes_scripts } = match read_json(&mut stdout, HELLO_TIMEOUT).await {
+    let Hello { version, .. } = match read_json(&mut stdout, HELLO_TIMEOUT).await {
         Ok(Some(hello)) => hello,
         Ok(None) => {
             let status = describe_exit(&mut child).await;
@@ -136,7 +136,7 @@ pub(super) async fn check(
         }
         Err(_) => return Err(PreflightError::HelloTimeout(path)),
     };
-    if !(dismisses && resumes_scripts) {
+    if is_too_old(&version) {
         return Err(PreflightError::TooOld { version });
     }
     let CheckResult { refusal, drops_instances } = match read_json(&mut stdout, READ_TIMEOUT).await {
@@ -268,7 +268,6 @@ struct Rehearsal {
 /// configuration.
 fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Rehearsal, Refusal> {
     let handover = UpgradeHandover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
-    handover.check_version()?;
     let options = daemon_options(name, args)?.with_default_file(handover.default_file.unwrap_or_default());
     renamed_host::check(&options, &handover)?;
     let prepared = read_config(&options, &handover)?;

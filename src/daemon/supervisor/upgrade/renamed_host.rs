@@ -25,7 +25,10 @@ pub(super) struct RenamedHost {
 /// Checks that the host name is unchanged, has no effect, or is one that the operator has adapted the configuration to.
 pub(super) fn check(options: &Options, handover: &UpgradeHandover) -> Result<(), RenamedHost> {
     let new = options.config.request(&options.file, Level::Offline);
-    let Some(old_id) = handover.config_id.as_deref().filter(|id| *id != new.config_id) else { return Ok(()) };
+    let old_id = handover.config_id.as_str();
+    if old_id == new.config_id {
+        return Ok(());
+    }
 
     let old = Request { config_id: old_id, ..new };
     let old_reading = read(&old);

@@ -40,34 +40,37 @@ fn install_as_version(node: &Node, version: &str) {
 }
 
 #[test]
-fn an_upgrade_from_a_daemon_older_than_1_2_0_is_refused_and_leaves_it_running() {
+fn an_upgrade_from_a_daemon_older_than_2_0_0_is_refused_and_leaves_it_running() {
     let (lab, vip) = (Lab::new(1), Protocol::V3.vip());
     let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
-    wait_for_vip(&lab, &node, Protocol::V3);
+    node.wait_for_log("Startup complete");
+    node.stop(LIMIT);
     node.save_binary();
-    install_as_version(&node, "vrrpd v1.1.9");
-    assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
-    let worker = node.worker();
+    install_as_version(&node, "vrrpd v1.2.0");
+    node.restart_as(&node.directory().join("vrrpd"));
+    wait_for_vip(&lab, &node, Protocol::V3);
+    let before = (node.worker(), node.host().count_removals(vip));
 
     node.restore_binary();
     let (status, output) = run_command(&node, &["upgrade"]);
 
     // With a status above 1, the packages would restart the daemon.
     assert_eq!(status, Some(1), "{output}");
-    assert!(output.contains("Install 1.2.0") && output.contains("v1.1.9 is still running"), "{output}");
-    assert_eq!((node.worker(), node.host().count_removals(vip)), (worker, 0));
+    assert!(output.contains("Install 2.0.0") && output.contains("v1.2.0 is still running"), "{output}");
+    assert_eq!((node.worker(), node.host().count_removals(vip)), before);
 }
 
 #[test]
-fn a_binary_that_would_lose_queued_notify_scripts_is_refused() {
+fn a_downgrade_to_a_binary_older_than_2_0_0_is_refused() {
     let lab = Lab::new(1);
     let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
     node.wait_for_log("Startup complete");
-    executable(node.directory(), "script", r#"echo '{"version":"vrrpd v0.1.0","dismisses":true}'"#);
+    let hello = r#"{"version":"vrrpd v1.2.0","dismisses":true,"resumes_scripts":true}"#;
+    executable(node.directory(), "script", &format!("echo '{hello}'"));
     install(&node, "cat script");
 
     let (status, output) = run_command(&node, &["upgrade"]);
-    assert!(status == Some(1) && output.contains("v0.1.0 is too old to take over"), "{output}");
+    assert!(status == Some(1) && output.contains("v1.2.0 is too old to take over"), "{output}");
 }
 
 #[test]

@@ -33,7 +33,7 @@ stop) ;;
 esac
 echo "$1 $OCF_RESOURCE_INSTANCE" >>"$OCF_RESKEY_directory/log"
 while [ -e "$own.hold-$1" ]; do sleep 0.1 2>/dev/null; done
-[ -e "$OCF_RESKEY_directory/quiet" ] || head -c 2000000 /dev/zero >&2 || exit 1
+head -c 2000000 /dev/zero >&2 || exit 1
 if [ -e "$own.fail-$1" ]; then
     printf '\nocf-exit-reason:out of tape\nINFO: cleaning up\n' >&2
     exit 1
@@ -94,17 +94,13 @@ impl Pair {
     /// `db`.
     fn starting(binary: &Path, start_timeout: u8) -> Self {
         let (lab, files) = (Lab::new(2), Files::new(AGENT));
-        // The released version reads a flood of output too slowly.
-        for flag in ["quiet", "db.hold-start"] {
-            fs::write(files.path(1, flag), "").unwrap();
-        }
+        fs::write(files.path(1, "db.hold-start"), "").unwrap();
         let first =
             lab.host(1).start_copy_of(binary, &files.configuration(1, &["fs", "db"], start_timeout), &[]);
         lab.wait(TIMEOUT, "node 1 starts db", || files.log(1).ends_with("start db"));
         let second = lab.host(2).start(Program::Subject, &files.configuration(2, &["fs", "db"], 60));
         lab.wait(TIMEOUT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
         let pair = Self { first, second, files, lab };
-        pair.clear("quiet");
         pair.clear("log");
         pair
     }

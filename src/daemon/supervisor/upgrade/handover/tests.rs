@@ -1,4 +1,4 @@
-//! Tests that handovers can be read back, including those of earlier versions.
+//! Tests that handovers can be read back, and that their JSON does not change.
 
 use std::path::{Path, PathBuf};
 
@@ -34,28 +34,7 @@ fn handover_of(model: &Model) -> UpgradeHandover {
     }
 }
 
-/// Checks that the upgrade state written by released versions can still be read. The fixture is that of a daemon with
-/// `daemon.conf`, and must never be rewritten. If this fails, give new fields `#[serde(default)]` or change the format
-/// version.
-#[test]
-fn what_earlier_versions_hand_over_can_be_read() {
-    let handover = UpgradeHandover::read(&std::fs::read(fixtures().join("form-1.json")).unwrap()).unwrap();
-    assert_eq!(handover.instances.len(), 3);
-    assert_eq!(handover.model.instances.len(), 3);
-    assert_eq!(handover.model.virtual_servers.len(), 2);
-    assert_eq!((handover.checker.marks.len(), handover.fifos.len()), (1, 1));
-    assert_eq!(handover.changes.len(), 6);
-    for recorded in &handover.changes {
-        let change: InstanceTransition = serde_json::from_value(recorded.clone()).unwrap();
-        assert_eq!(
-            serde_json::to_value(change.reason).unwrap(),
-            recorded["reason"],
-            "a downgrade reads it too"
-        );
-    }
-}
-
-/// Released versions read this JSON. Add a new field to the fixture, but never rename or remove one.
+/// The last release reads this JSON. Add a new field to the fixture, but never rename or remove one that it uses.
 #[test]
 fn the_written_json_does_not_change() {
     let text = std::fs::read(fixtures().join("handover-written.json")).unwrap();
@@ -107,24 +86,14 @@ fn an_unknown_format_and_malformed_text_are_rejected() {
 }
 
 #[test]
-fn only_a_daemon_of_at_least_1_2_0_can_be_replaced() {
-    let check = |version: &str| {
-        UpgradeHandover { version: format!("vrrpd v{version}"), ..UpgradeHandover::default() }.check_version()
-    };
-    for version in ["0.1.0", "0.9.0", "1.0.0", "1.1.0", "1.1.10-rc.1"] {
-        let refusal = check(version).unwrap_err().to_string();
-        assert!(refusal.contains(version) && refusal.contains("Install 1.2.0"), "{refusal}");
+fn only_a_daemon_of_at_least_2_0_0_can_be_replaced() {
+    for version in ["0.1.0", "1.2.0", "1.10.0", "1.1.10-rc.1"] {
+        // The handover of such a version lacks required fields, which must not hide the reason.
+        let text = format!(r#"{{"form":1,"version":"vrrpd v{version}"}}"#);
+        let refusal = UpgradeHandover::read(text.as_bytes()).unwrap_err().to_string();
+        assert!(refusal.contains(version) && refusal.contains("Install 2.0.0"), "{refusal}");
     }
-    for version in ["1.2.0", "1.2.1", "1.10.0", "2.0.0-rc.1", env!("CARGO_PKG_VERSION")] {
-        assert!(check(version).is_ok(), "{version}");
+    for version in ["2.0.0", "2.0.1-rc.1", "10.0.0", env!("CARGO_PKG_VERSION")] {
+        assert!(!is_too_old(&format!("vrrpd v{version}")), "{version}");
     }
-}
-
-/// Without these fields, 1.2.0 treats the writer as 0.1.0 in a rollback.
-#[test]
-fn a_new_handover_has_the_fields_by_which_1_2_0_recognizes_a_current_version() {
-    let written = serde_json::to_value(handover_of(&Model::default())).unwrap();
-    assert_eq!(written["previews_edits"], true);
-    assert_eq!(written["ignored_checks"], serde_json::json!([]));
-    assert!(written["balancing"]["resume"].is_object(), "{written}");
 }

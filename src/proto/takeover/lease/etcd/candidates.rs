@@ -1,7 +1,7 @@
 //! The etcd keys with which backups announce that they compete for the lease.
 //!
 //! The keys are below the prefix of the preemption requests, so that the same request reads them, and the node that
-//! acquires the lease deletes them. Their values are no valid preemption requests, so version 1.0.0 ignores them.
+//! acquires the lease deletes them. Their values are no valid preemption requests.
 
 use std::net::IpAddr;
 

@@ -235,7 +235,6 @@ fn in_a_split_brain_a_release_is_answered_at_once_and_a_probe_is_not() {
 
 #[test]
 fn a_new_master_answers_a_release_unless_it_has_just_announced() {
-    // vrrpd 0.9.0 sends an ordinary probe when it has released the VIPs.
     for evidence in [Evidence::Release, Evidence::Probe] {
         let mut pair = Pair::settled();
         // The master down interval is 3.2 s.

@@ -151,15 +151,11 @@ mod last_release {
     use super::*;
     use crate::harness::downloads;
 
-    fn without_the_word(site: &Site, number: usize) -> String {
-        fast_configuration(site, number, FAST_PROBE)
-    }
-
     /// Starts a pair whose backup runs the last release.
     fn mixed_pair() -> Pair {
         let site = Site::new(2);
         let master = site.start(1, &configuration(&site, 1));
-        let backup = site.lab.host(2).start_binary(&downloads::last_release(), &without_the_word(&site, 2));
+        let backup = site.lab.host(2).start_binary(&downloads::last_release(), &configuration(&site, 2));
         site.wait_for_election(2, &backup);
         Pair { site, nodes: [master, backup] }
     }
@@ -178,10 +174,9 @@ mod last_release {
         assert_run(node, &["why", "web", "--json"], 0, &["\"reason\":\"client_probe\""]);
 
         node.stop(LIMIT);
-        node.write_configuration(&without_the_word(&pair.site, 1));
         node.restart_as(&downloads::last_release());
         wait_for_status(&pair.site, node, SERVED_BY_LB2);
-        assert_run(node, &["why", "web", "--json"], 0, &["\"reason\":\"switchover\"", "returned 503"]);
+        assert_run(node, &["why", "web", "--json"], 0, &["\"reason\":\"client_probe\"", "returned 503"]);
         assert_eq!(node.count_log("history file"), 0);
         assert_eq!(pair.releases(), [1, 0]);
     }
