@@ -63,6 +63,7 @@ impl DoctorRequest {
         if let Some(Options { file, config, .. }) = running.filter(|_| self.follows_daemon) {
             options.file = file;
             options.config.config_id = config.config_id;
+            options.config.has_explicit_id = config.has_explicit_id;
             options.config.namespace = options.config.namespace.or(config.namespace);
             options.config.vrrp_only = config.vrrp_only;
             options.config.without_vrrp = config.without_vrrp;
