@@ -153,6 +153,8 @@ fn use_pid_dir(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let global = &mut draft.global.model;
     global.use_pid_dir = true;
     global.pid_directory = match line.arguments().first() {
+        // Up to 2.4.3 the argument is ignored, so working files have `use_pid_dir true`.
+        _ if line.boolean().is_ok() => None,
         Some(word) if !word.starts_with('/') => return Err(expected(word, "an absolute path")),
         directory => directory.map(|word| word.to_string()),
     };

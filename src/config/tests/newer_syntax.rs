@@ -36,6 +36,13 @@ fn a_wrong_argument_is_an_error_with_its_position() {
 }
 
 #[test]
+fn a_boolean_after_use_pid_dir_is_ignored_as_in_keepalived_2_4() {
+    assert_eq!(check("use_pid_dir true"), check("use_pid_dir"));
+    let global = global("use_pid_dir true");
+    assert_eq!((global.use_pid_dir, global.pid_directory), (true, None));
+}
+
+#[test]
 fn the_last_valid_pid_directory_applies() {
     for (text, directory) in [
         ("use_pid_dir /run/a\nuse_pid_dir /run/b", Some("/run/b")),
