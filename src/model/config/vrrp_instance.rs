@@ -248,6 +248,11 @@ impl VrrpInstance {
         self.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)))
     }
 
+    /// Returns the VIPs that an advert lists, each once.
+    pub fn advertised_vips(&self) -> impl ExactSizeIterator<Item = IpAddr> {
+        self.addresses.iter().map(|address| address.prefix.address())
+    }
+
     /// Returns all VIPs in the order in which they are added: `virtual_ipaddress`, then
     /// `virtual_ipaddress_excluded`.
     pub fn all_addresses(&self) -> impl Iterator<Item = &VirtualAddress> {

@@ -297,8 +297,8 @@ fn lists_own_addresses(election: &Election, from: IpAddr, advert: &ReceivedAdver
     }
 
     // The order is usually the same, which avoids the quadratic search.
-    advert.listing.iter().eq(own_addresses(settings))
-        || advert.listing.iter().all(|theirs| own_addresses(settings).any(|own| own == theirs))
+    advert.listing.iter().eq(settings.advertised_vips())
+        || advert.listing.iter().all(|theirs| settings.advertised_vips().any(|own| own == theirs))
 }
 
 /// Logs the mismatches between an advert and the configuration that are tolerated, so that a cluster can
@@ -329,7 +329,8 @@ pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &
 fn warn_of_other_addresses(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &Context<'_>) {
     let ours = cx.settings().addresses.len();
     let theirs = advert.listing.count();
-    let missing = own_addresses(cx.settings()).find(|own| advert.listing.iter().all(|theirs| theirs != *own));
+    let missing =
+        cx.settings().advertised_vips().find(|own| advert.listing.iter().all(|theirs| theirs != *own));
     let priority = advert.priority.byte();
     let list = format_addresses(advert.listing.iter());
 
@@ -359,10 +360,6 @@ pub(super) fn is_looped_back(election: &Election, datagram: &Datagram<'_>) -> bo
         && unicast.peers.iter().any(|peer| peer.address == datagram.destination)
 }
 
-pub(super) fn own_addresses(settings: &VrrpInstance) -> impl ExactSizeIterator<Item = IpAddr> {
-    settings.addresses.iter().map(|address| address.prefix.address())
-}
-
 /// Returns the checksum form that the instance sends.
 fn checksum_form(settings: &VrrpInstance) -> ChecksumForm {
     match &settings.transport {
@@ -389,7 +386,7 @@ fn old_group(settings: &VrrpInstance) -> Option<Ipv4Addr> {
 pub(super) fn addresses_to_advertise(settings: &VrrpInstance) -> Addresses {
     Addresses::new(
         settings.family,
-        own_addresses(settings).chain(settings.repeated.iter().copied()).take(Addresses::MAX),
+        settings.advertised_vips().chain(settings.repeated.iter().copied()).take(Addresses::MAX),
     )
     .unwrap_or_else(|| Addresses::none(settings.family))
 }

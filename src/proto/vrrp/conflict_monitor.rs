@@ -8,7 +8,7 @@ use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 
 use super::action::NoticeKind;
-use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
+use super::advert_codec::{AdvertCodec, ignores_adverts};
 use super::conflict::{Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::context::Context;
@@ -57,16 +57,16 @@ impl ConflictMonitor {
     /// Records the VIPs of a valid advert.
     pub(super) fn record_listing(&mut self, settings: &VrrpInstance, listing: Listing<'_>) {
         // The lists are usually equal, which avoids the quadratic search.
-        if listing.iter().eq(own_addresses(settings)) {
+        if listing.iter().eq(settings.advertised_vips()) {
             self.unlisted_vips = Box::default();
             self.foreign_vips = Box::default();
             return;
         }
 
         self.unlisted_vips =
-            own_addresses(settings).filter(|own| listing.iter().all(|theirs| theirs != *own)).collect();
+            settings.advertised_vips().filter(|own| listing.iter().all(|theirs| theirs != *own)).collect();
         self.foreign_vips =
-            listing.iter().filter(|theirs| own_addresses(settings).all(|own| own != *theirs)).collect();
+            listing.iter().filter(|theirs| settings.advertised_vips().all(|own| own != *theirs)).collect();
     }
 
     /// Ends the conflicts that have expired.
@@ -251,5 +251,5 @@ fn shares_a_vip(settings: &VrrpInstance, datagram: &Datagram<'_>) -> bool {
 /// Returns the first of the instance's VIPs that an advert lists.
 fn find_shared_vip(settings: &VrrpInstance, datagram: &Datagram<'_>) -> Option<IpAddr> {
     let (_, listing) = peek(datagram)?;
-    listing.iter().find(|theirs| own_addresses(settings).any(|own| own == *theirs))
+    listing.iter().find(|theirs| settings.advertised_vips().any(|own| own == *theirs))
 }

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Priority, WirePriority};
 
-use super::advert_codec::own_addresses;
 use super::reason::Reason;
 use super::state::Peer;
 use crate::packet::ReceivedAdvert;
@@ -78,7 +77,7 @@ impl SwitchoverRole {
 
         let needs_all_vips = needs_all_vips_below.is_some_and(|limit| priority < limit);
         let is_listed = |vip| advert.listing.iter().any(|listed| listed == vip);
-        refuses.contains(priority) || needs_all_vips && !own_addresses(settings).all(is_listed)
+        refuses.contains(priority) || needs_all_vips && !settings.advertised_vips().all(is_listed)
     }
 
     /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.
