@@ -158,7 +158,7 @@ fn same_source(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
     if !first.instance.is_multicast() && !second.instance.is_multicast() {
         let text = format!(
             "{a} and {b} both have `unicast_src_ip {address}`; use each node's own address, or \
-             `--allow peers-one-sided` if the nodes are behind NAT"
+             add the comment `# vrrpd: allow peers-one-sided` above it if the nodes are behind NAT"
         );
         return Some(Mismatch {
             may_be_nat: true,
@@ -236,8 +236,8 @@ fn missing_peer(sender: Side<'_>, sent: &UnicastPeers, receiver: Side<'_>) -> Op
         Some(address) if sender.instance.source == Some(address) => return None,
         Some(address) if sent.peers.iter().all(|peer| peer.address != address) => {
             format!(
-                "{a} sends no adverts to {b}; add {address} to `unicast_peer` on {a}, or use \
-                 `--allow peers-one-sided` if {a} reaches {b} through NAT or a secondary address"
+                "{a} sends no adverts to {b}; add {address} to `unicast_peer` on {a}, or the comment \
+                 `# vrrpd: allow peers-one-sided` above it if {a} reaches {b} through NAT or a secondary address"
             )
         }
         None if sent.peers.iter().all(|peer| Some(peer.address) == sender.instance.source) => {

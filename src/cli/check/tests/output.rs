@@ -78,7 +78,7 @@ fn equal_priorities_and_peers_of_one_side() {
     4 |     priority 100
       |     ^^^^^^^^
 
-    error[peers-one-sided]: split brain in `web`: b sends no adverts to a; add 10.0.0.1 to `unicast_peer` on b, or use `--allow peers-one-sided` if b reaches a through NAT or a secondary address
+    error[peers-one-sided]: split brain in `web`: b sends no adverts to a; add 10.0.0.1 to `unicast_peer` on b, or the comment `# vrrpd: allow peers-one-sided` above it if b reaches a through NAT or a secondary address
      --> b.conf:6:5
       |
     6 |     unicast_peer {
