@@ -62,9 +62,12 @@ impl ReloadQuery {
         let mut after = views.to_vec();
         for view in &mut after {
             if let Contact::Local(report) = &mut view.contact {
-                *report = Arc::new(
-                    NodeReport { settings: self.settings.clone(), ..NodeReport::clone(report) }.escaped(),
-                );
+                let mut edited = NodeReport { settings: self.settings.clone(), ..NodeReport::clone(report) };
+                // This was observed with the running `unicast_peer`, which the edit may correct.
+                for instance in &mut edited.instances {
+                    instance.master_not_in_peers = false;
+                }
+                *report = Arc::new(edited.escaped());
             }
         }
         after

@@ -77,3 +77,11 @@ fn edits_that_add_no_second_master_are_accepted() {
         }
     }
 }
+
+#[test]
+fn a_reload_that_adds_the_master_to_unicast_peer_reports_no_difference() {
+    let with_peer = |last| block(WEB, &format!("unicast_peer {{\n192.0.2.{last}\n}}"));
+    let plan =
+        plan_reload("backup +from2 +not_in_peers, master", &with_peer(22), &with_peer(1), &with_peer(2));
+    assert_eq!(plan.disagreements, [""; 0]);
+}
