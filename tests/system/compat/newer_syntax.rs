@@ -87,4 +87,8 @@ fn a_pair_with_the_newer_syntax_fails_over_when_its_check_script_vanishes() {
     fs::remove_file(scripts.path().join("lb1")).unwrap();
     lab.wait(LIMIT, "node 2 alone holds the VIP", || has_deprecated_vip(&backup) && !master.has_address(VIP));
     master.wait_for_log("VRRP_Script(service) failed");
+
+    lab.wait(LIMIT, "the remedy", || run_command(&master, &["status"]).1.contains("Restore the script"));
+    executable(scripts.path(), "lb1", "true");
+    lab.wait(LIMIT, "node 1 alone holds the VIP", || has_deprecated_vip(&master) && !backup.has_address(VIP));
 }

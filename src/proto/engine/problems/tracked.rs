@@ -18,6 +18,8 @@ const REVERSED_REMEDY: &str = "With `reverse`, this state counts as a failure. I
     from the line that tracks the object, and run `vrrpd reload`.";
 const PROBES_NOT_RUN: &str = "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. \
     The check recovers by itself when its probes run again.";
+const SCRIPT_NOT_STARTED: &str = "Restore the script, or correct its permissions or first line. The check recovers by \
+    itself when the script runs again.";
 const REPAIR_PROBED_SERVICE: &str =
     "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`.";
 
@@ -91,8 +93,10 @@ impl TrackedView<'_> {
     }
 
     fn check_remedy(&self, check: &ScriptMonitor) -> String {
-        if check.has_probes() && check.last_failure().is_some_and(|failure| failure.end == RunEnd::NotRun) {
-            return PROBES_NOT_RUN.to_owned();
+        match check.last_failure().map(|failure| failure.end) {
+            Some(RunEnd::NotRun) if check.has_probes() => return PROBES_NOT_RUN.to_owned(),
+            Some(RunEnd::NotStarted) => return SCRIPT_NOT_STARTED.to_owned(),
+            _ => {}
         }
 
         let repair = if check.has_probes() { REPAIR_PROBED_SERVICE } else { Code::CheckFailed.remedy() };
