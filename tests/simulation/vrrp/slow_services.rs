@@ -137,6 +137,34 @@ fn a_switchover_with_a_slow_stop_eventually_succeeds() {
 }
 
 #[test]
+fn a_switchover_with_a_slow_start_eventually_succeeds() {
+    let mut pair = Pair::start(|priority| node(priority, NOPREEMPT, ""), Task::Start, secs(90));
+    let first = pair.active_within(secs(420)).unwrap();
+
+    let has_moved = (0..3).any(|_| {
+        pair.lan.run_for(secs(900));
+        assert_eq!(pair.active(), Some(first));
+        matches!(pair.switch_over(first), Outcome::Done(_))
+    });
+    assert!(has_moved);
+    assert_eq!(pair.active(), Some(1 - first));
+}
+
+#[test]
+fn a_switchover_to_a_broken_agent_is_undone_after_the_default_timeouts() {
+    let mut pair = Pair::start(|priority| node(priority, "", ""), Task::Start, secs(1));
+    assert_eq!(pair.active_within(secs(10)), Some(0));
+    for task in [Task::Start, Task::Stop] {
+        pair.lan.set_agent(1, "db", task, AgentBehavior::Fails).unwrap();
+    }
+
+    let began = pair.lan.now();
+    let outcome = pair.switch_over(0);
+    assert!(!matches!(outcome, Outcome::Done(_)), "{outcome:?}");
+    assert!(pair.lan.now() < began + secs(90), "{}", pair.lan.now());
+}
+
+#[test]
 fn a_unit_gets_its_time_in_the_first_attempt_and_in_a_switchover() {
     let mut pair = Pair::start(node_with_unit, Task::Start, secs(300));
     assert_eq!(pair.active_within(secs(310)), Some(0));

@@ -186,7 +186,7 @@ impl ServiceMove {
                 let may_fence = watch.has_changed_peer() || takeovers.has_failed_stop();
                 let fencing = if may_fence { takeovers.time_to_fence() } else { Duration::ZERO };
                 self.until = now + fencing + takeovers.time_to_start_or_resign() + unit.election_timeout();
-                self.start_extension = takeovers.longest_start_extension();
+                self.start_extension = takeovers.start_extension();
             }
             Some(PeerChange::Failed) => {
                 out.push(CommandEffect::DeferToBackups(first));

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{OnFail, VrrpService};
+use vrrpd_model::config::{OnFail, VrrpService, VrrpTakeover};
 use vrrpd_model::units::Instant;
 
 use super::entry::TakeoverEntry;
@@ -197,13 +197,19 @@ impl<'a> Selection<'a> {
         self.services().map(|service| service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2).sum()
     }
 
-    /// Returns how much longer a peer can take to add the VIPs, if it has extended its default start timeouts.
-    pub(crate) fn longest_start_extension(self) -> Duration {
-        self.takeovers()
-            .flat_map(|takeover| &takeover.settings().above)
-            .filter(|service| service.has_default_start_timeout)
-            .map(|service| VrrpService::MAX_DEFAULT_TIMEOUT.saturating_sub(service.start_timeout))
-            .sum()
+    /// Returns how much longer a peer may take to add the VIPs, if it has extended its default start timeouts as far as
+    /// this node has. A longer wait would prolong the outage when the peer's agent is broken.
+    pub(crate) fn start_extension(self) -> Duration {
+        let time_to_add_vips = |settings: &VrrpTakeover| {
+            settings.above.iter().map(|service| service.start_timeout).sum::<Duration>()
+        };
+
+        let mut total = Duration::ZERO;
+        for takeover in self.takeovers() {
+            let effective = time_to_add_vips(&takeover.effective_settings());
+            total += effective.saturating_sub(time_to_add_vips(takeover.settings()));
+        }
+        total
     }
 
     /// Returns the time for the two attempts that a new master makes to fence a node.
