@@ -61,11 +61,25 @@ struct Frr {
 
 impl Frr {
     fn start(bench: &Bench, priority: u8) -> Self {
+        Self::with_configuration(bench, &configuration(bench, priority))
+    }
+
+    /// Starts FRR with all VIPs of the subject, which for IPv6 include a link-local one.
+    fn with_all_vips(bench: &Bench, priority: u8) -> Self {
+        let mut text = configuration(bench, priority);
+        if bench.is_ipv6() {
+            bench.lab.host(1).ip(&format!("address add fe80::100/64 dev {MACVLAN}"));
+            text += " vrrp 51 ipv6 fe80::100\n";
+        }
+        Self::with_configuration(bench, &text)
+    }
+
+    fn with_configuration(bench: &Bench, text: &str) -> Self {
         let host = bench.lab.host(1);
         let frr = User::from_name("frr").unwrap().expect("the package frr is needed");
         let directory = TempDir::with_prefix("vrrpd-frr-").unwrap();
         chown(directory.path(), Some(frr.uid), Some(frr.gid)).unwrap();
-        fs::write(directory.path().join("vrrpd.conf"), configuration(bench, priority)).unwrap();
+        fs::write(directory.path().join("vrrpd.conf"), text).unwrap();
         let log = Lines::default();
         let start = |daemon: &str| {
             let path = |file: &str| directory.path().join(file);
@@ -197,7 +211,7 @@ fn frr_has_lower_priority(protocol: Protocol) {
 
 fn switch_over_to_frr(protocol: Protocol) {
     let bench = bench(protocol);
-    let frr = Frr::start(&bench, LOW);
+    let frr = Frr::with_all_vips(&bench, LOW);
     wait_for_frr(&bench, START);
     let node = bench.start(HIGH, &[]);
     let gave_way = |times| frr.count_log("Master -> Backup") == times && node.has_address(protocol.vip());
