@@ -18,6 +18,7 @@ pub(crate) fn probes() -> Vec<Probe> {
         file("main file is executable", "").with("k.sh", "@V@").main("k.sh"),
         file("main file is executable and has an error", "").with("k.sh", "@V@bogus\n").main("k.sh").differs("keepalived does not read an executable main file"),
         file("set_supplementary_groups", "global_defs {\nset_supplementary_groups\n}\n@V@").differs(AFTER_2_4_3),
+        file("a bare condition with -i", "@ bogus\n@V@").differs("keepalived applies it only after 2.4.3"),
         file("strict_script_exec", "global_defs {\nstrict_script_exec\n}\n@V@").differs("keepalived has it only after 2.4.3"),
         file("use_pid_dir with a relative path", "use_pid_dir x\n@V@").differs("keepalived reads the directory only after 2.4.3"),
         file("a rule that starts with its family", "static_rules {\ninet from 10.0.0.0/8 table 5 preference 5\n}\n@V@").differs("keepalived 2.4.3 skips the word after the family"),

@@ -56,7 +56,6 @@ pub(crate) const INNER: &[&str] = &[
     "@^ priority 300",
     "@node1 $P=300\npriority $P",
     "@node1",
-    "@ priority 300",
     "@node1 @b x",
     "@nod priority 300",
     "@other priority 300",
