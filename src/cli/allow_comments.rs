@@ -68,11 +68,11 @@ impl<'a> AllowComments<'a> {
 
     /// Returns the lints that comments allow in each top-level block of the configuration.
     pub(super) fn by_block(&mut self, request: &Request<'_>) -> AllowedLints {
-        let mut allowed = AllowedLints::new();
+        let mut allowed = AllowedLints::default();
         for (block, file, line) in Outline::of(request, self.source).places() {
             // The rest of a comment is free text, which must not be sent to other nodes.
             for lint in self.codes_at(file, line).filter_map(lint::find) {
-                allowed.entry(lint.code.to_owned()).or_default().insert(block.to_owned());
+                allowed.allow(lint.code, block);
             }
         }
         allowed
@@ -83,7 +83,7 @@ impl<'a> AllowComments<'a> {
     pub(crate) fn allowed_lints(&mut self, request: &Request<'_>, sources: &Sources) -> AllowedLints {
         // The outline parses the whole configuration again.
         if sources.files().all(|file| self.of_file(&file.into()).is_empty()) {
-            return AllowedLints::new();
+            return AllowedLints::default();
         }
         self.by_block(request)
     }

@@ -62,7 +62,7 @@ pub fn find(code: &str) -> Option<&'static Lint> {
 
 /// Whether a comment in the block that `finding` refers to allows it.
 pub fn is_allowed(model: &Model, finding: &Finding) -> bool {
-    model.allowed_lints.get(finding.code).is_some_and(|blocks| blocks.contains(&finding.name))
+    model.allowed_lints.allows(finding.code, &finding.name)
 }
 
 /// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.

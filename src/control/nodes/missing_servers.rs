@@ -103,7 +103,7 @@ impl Service<'_> {
     }
 
     fn is_allowed_by(&self, settings: &NodeSettings) -> bool {
-        settings.allowed_lints.get("servers-differ").is_some_and(|blocks| blocks.contains(self.server.name()))
+        settings.allowed_lints.allows("servers-differ", self.server.name())
     }
 
     fn describe(&self) -> String {

@@ -49,11 +49,10 @@ impl<'a> NodeConfig<'a> {
 
     /// Whether a `# vrrpd: allow` comment marks the difference with the code `lint` in `instance` as intended.
     pub(super) fn allows(&self, lint: &str, instance: &str) -> bool {
-        let blocks = self.settings.and_then(|settings| settings.allowed_lints.get(lint));
-        blocks.is_some_and(|blocks| blocks.contains(instance))
+        self.settings.is_some_and(|settings| settings.allowed_lints.allows(lint, instance))
     }
 
     pub(super) fn allows_other_groups(&self) -> bool {
-        self.settings.is_some_and(|settings| settings.allowed_lints.contains_key("groups-differ"))
+        self.settings.is_some_and(|settings| settings.allowed_lints.allows_anywhere("groups-differ"))
     }
 }

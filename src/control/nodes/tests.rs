@@ -726,8 +726,9 @@ fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
             "{after_failover}"
         );
         edit_local(&mut views[0].contact, |report| {
-            let blocks = ["192.0.2.100 80", "192.0.2.100 443", "fwmark 3"].map(str::to_owned).into();
-            report.settings.allowed_lints.insert("servers-differ".to_owned(), blocks);
+            for block in ["192.0.2.100 80", "192.0.2.100 443", "fwmark 3"] {
+                report.settings.allowed_lints.allow("servers-differ", block);
+            }
         });
         assert_eq!(before(&views, &[], None, false), "Verified");
     }

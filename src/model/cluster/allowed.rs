@@ -39,12 +39,16 @@ fn is_allowed_on(
     inconsistency: &Inconsistency,
     router: Option<&Router<'_>>,
 ) -> bool {
-    let Some(blocks) = nodes[node].settings.allowed_lints.get(inconsistency.code) else { return false };
-
     // Each node may have its own name for the instance.
     let name = match router.and_then(|router| router.instance_on(node)) {
         Some(instance) => &instance.name,
         None => &inconsistency.name,
     };
-    name.is_empty() || blocks.contains(name)
+
+    let allowed = &nodes[node].settings.allowed_lints;
+    if name.is_empty() {
+        allowed.allows_anywhere(inconsistency.code)
+    } else {
+        allowed.allows(inconsistency.code, name)
+    }
 }

@@ -4,6 +4,7 @@
 //! the workers with serde. They contain no source text, no source positions and no host-dependent defaults.
 
 mod address;
+mod allowed_lints;
 mod announce_limits;
 mod authentication;
 mod balanced_probe;
@@ -35,6 +36,7 @@ mod vrrp_instance;
 mod vrrp_script;
 
 pub use address::{AddressFlags, Broadcast, Prefix, VirtualAddress};
+pub use allowed_lints::AllowedLints;
 pub use announce_limits::{AnnounceLimits, Gaps, GarpGroup};
 pub use authentication::{Authentication, Hmac, HmacKey, HmacMode, Password};
 pub use balancing::{
@@ -49,7 +51,7 @@ pub use global_defs::{
     ControlGroup, DynamicInterfaces, FirewallTable, GlobalDefs, MessageBus, ReloadOptions,
 };
 pub use metrics::{MetricNames, Metrics};
-pub use model::{AllowedLints, Model, Statics};
+pub use model::{Model, Statics};
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};

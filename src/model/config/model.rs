@@ -8,14 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use super::virtual_server::{BalancedTraffic, VirtualService};
 use super::{
-    AnnounceLimits, BfdInstance, ClientProbe, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks,
-    Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UnmonitoredUnit, UpDownDelay, VirtualAddress,
-    VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
+    AllowedLints, AnnounceLimits, BfdInstance, ClientProbe, GlobalDefs, Linkbeat, OmittedScript,
+    OwnInterface, RoleChecks, Route, Rule, SyncGroup, Test, TrackFile, TrackProcess, UnmonitoredUnit,
+    UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript, VrrpTakeover,
 };
 use crate::units::IfName;
-
-/// Maps a lint code to the names of the blocks for which it is suppressed.
-pub type AllowedLints = BTreeMap<String, BTreeSet<String>>;
 
 /// A validated configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

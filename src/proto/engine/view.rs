@@ -241,12 +241,8 @@ impl<'a> EngineView<'a> {
             return None;
         }
 
-        let allowed = self.model.allowed_lints.get("peers-one-sided");
-        if allowed.is_some_and(|names| names.contains(&instance.settings().name)) {
-            None
-        } else {
-            Some(master)
-        }
+        let is_allowed = self.model.allowed_lints.allows("peers-one-sided", &instance.settings().name);
+        if is_allowed { None } else { Some(master) }
     }
 
     fn basic_status(self, slot: Slot) -> InstanceStatus {

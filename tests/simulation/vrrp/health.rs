@@ -573,7 +573,7 @@ fn a_backup_whose_unicast_peer_lacks_its_master_is_a_problem_unless_a_comment_al
     );
 
     let mut allowing = unicast(100, 2, 21, "");
-    allowing.allowed_lints.insert("peers-one-sided".to_owned(), ["VI".to_owned()].into());
+    allowing.allowed_lints.allow("peers-one-sided", "VI");
     lan.reload(1, allowing).unwrap();
     assert_clears(&mut lan, secs(5));
 }

@@ -97,7 +97,7 @@ fn a_handover_is_refused_if_the_next_master_lacks_a_vip() {
 fn a_comment_allows_a_handover_to_a_node_with_fewer_vips() {
     let mut views = with_vips(&[("100 101", "master"), ("100", "backup +from1")]);
     edit_local(&mut views[0].contact, |report| {
-        report.settings.allowed_lints.insert("addresses-differ".to_owned(), ["web".to_owned()].into());
+        report.settings.allowed_lints.allow("addresses-differ", "web");
     });
     assert_eq!(before(&views, &[], None, false), "Verified");
 }

@@ -162,13 +162,12 @@ impl<'a> Unit<'a> {
 
     /// Whether a successor must have all VIPs of `instance`, because no `# vrrpd: allow` comment permits a difference.
     pub(super) fn needs_all_vips(self, instance: &Instance) -> bool {
-        let allowed = self.view.model.allowed_lints.get("addresses-differ");
-        !allowed.is_some_and(|names| names.contains(&instance.settings().name))
+        !self.view.model.allowed_lints.allows("addresses-differ", &instance.settings().name)
     }
 
     /// Whether a `# vrrpd: allow` comment permits other nodes to lack members of a sync group.
     pub(super) fn allows_other_groups(self) -> bool {
-        self.view.model.allowed_lints.contains_key("groups-differ")
+        self.view.model.allowed_lints.allows_anywhere("groups-differ")
     }
 
     /// Whether a notify script may move a cloud address to whichever node has last entered MASTER.

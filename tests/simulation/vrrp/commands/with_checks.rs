@@ -448,7 +448,7 @@ fn a_handover_to_a_peer_that_lacks_a_member_of_the_sync_group_is_undone() {
 fn force_or_an_allow_comment_hands_over_to_a_peer_that_lacks_a_vip_with_a_warning() {
     let node = |priority| model(&instance("VI", 51, "eth0", priority, ""));
     let mut allowing = with_further_vip(node(150));
-    allowing.allowed_lints.insert("addresses-differ".to_owned(), ["VI".to_owned()].into());
+    allowing.allowed_lints.allow("addresses-differ", "VI");
 
     let forced = OperatorAction::EnterMaintenance { release: false, force: true };
     for (own, action, is_reported) in [
