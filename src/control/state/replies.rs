@@ -8,6 +8,7 @@ use std::sync::Arc;
 use chrono::Utc;
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
+use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{self, Severity, name_advert_protocol};
 use vrrpd_proto::vrrp::State;
 
@@ -41,18 +42,15 @@ impl StateCache {
     /// Nothing matches `name`.
     pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
         let selector = name.map(Selector::new);
-        let mut described = Vec::new();
-        for instance in &self.description().instances {
-            if selector.as_ref().is_none_or(|selector| instance.matches(selector)) {
-                described.push(instance);
-            }
-        }
+        let is_selected = |instance: &InstanceDescription| {
+            selector.as_ref().is_none_or(|selector| instance.matches(selector))
+        };
+        let described: Vec<_> = self.description().instances.iter().filter(|one| is_selected(one)).collect();
+        let reported: Vec<_> = self.instances().filter(|(one, _)| is_selected(one)).collect();
 
-        // Only the instances whose status has been reported have a verdict.
-        let vips = self.vips_of(&described);
-        let reported = described.iter().filter(|instance| self.status_of(instance).is_some());
+        let vips = self.vips_of(&reported);
         let mut instances = Vec::new();
-        for (instance, vip) in reported.zip(&vips) {
+        for ((instance, _), vip) in reported.iter().zip(&vips) {
             instances.extend(self.instance(instance, vip));
         }
         let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
@@ -173,11 +171,12 @@ impl StateCache {
 
     /// Returns the verdict on each of [`Self::instances`].
     pub(crate) fn vips(&self) -> Vec<VipStatus> {
-        self.vips_of(&Vec::from_iter(&self.description().instances))
+        self.vips_of(&Vec::from_iter(self.instances()))
     }
 
-    fn vips_of(&self, described: &[&InstanceDescription]) -> Vec<VipStatus> {
-        let instances = || described.iter().filter_map(|one| Some((*one, self.status_of(one)?)));
+    /// Returns one verdict for each of the `reported` instances, in the same order.
+    fn vips_of(&self, reported: &[(&InstanceDescription, &InstanceStatus)]) -> Vec<VipStatus> {
+        let instances = || reported.iter().copied();
         let of_cluster = self.cluster().and_then(|cluster| {
             let by_name: HashMap<_, _> = cluster.vips.iter().map(|vip| (&vip.name, vip)).collect();
             instances().map(|(one, _)| by_name.get(&escape(&one.name)).copied().cloned()).collect()

@@ -74,7 +74,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
 /// Whether the adverts of an instance get other VIPs, and its peers are not known to accept that.
 fn changes_advertised_vips(pair: Pair<&VrrpInstance>, facts: &Facts) -> bool {
     let Pair::Kept(old, new) = pair else { return false };
-    let vips = |one: &VrrpInstance| BTreeSet::from_iter(one.addresses.iter().map(|vip| vip.prefix.address()));
+    let vips = |one: &VrrpInstance| BTreeSet::from_iter(one.advertised_vips());
     !facts.cluster.compatible.contains(&new.name) && vips(old) != vips(new)
 }
 

@@ -185,7 +185,7 @@ impl<'a> Selection<'a> {
         let mut total = Duration::ZERO;
         for takeover in self.takeovers() {
             for service in takeover.effective_settings().services() {
-                total += service.timeout + service.stop_timeout + service.start_timeout + KILL_TIMEOUT * 3;
+                total += service.timeout + KILL_TIMEOUT + time_to_start_and_stop(service);
             }
         }
         total
@@ -194,7 +194,7 @@ impl<'a> Selection<'a> {
     /// Returns the time that a peer with this configuration is expected to need at most to start its services, or to
     /// stop them again after a failed start. The peer keeps advertising until then.
     pub(crate) fn time_to_start_or_resign(self) -> Duration {
-        self.services().map(|service| service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2).sum()
+        self.services().map(time_to_start_and_stop).sum()
     }
 
     /// Returns how much longer a peer may take to add the VIPs, if it has extended its default start timeouts as far as
@@ -284,4 +284,9 @@ impl PenaltyCause {
         let is_final = status.is_failed && status.state != ServiceState::Retrying;
         Some(Self { is_final, at: status.last_failure?.at, service: status.name })
     }
+}
+
+/// Returns the longest time for one start and one stop of a service, if the agent has to be killed in both.
+fn time_to_start_and_stop(service: &VrrpService) -> Duration {
+    service.start_timeout + service.stop_timeout + KILL_TIMEOUT * 2
 }
