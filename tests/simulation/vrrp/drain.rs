@@ -6,6 +6,8 @@ use vrrpd_proto::engine::OperatorAction;
 use vrrpd_simulate::lan::{Connection, HostState, SegmentOutcome};
 
 use super::harness::conf::{ms, secs};
+use super::harness::drain::comparison;
+use super::harness::drain::tally::Size;
 use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
 use super::harness::models::{address, model};
 
@@ -118,7 +120,7 @@ impl Site {
 
 #[test]
 fn no_connection_is_worse_off_with_drain_connections() {
-    super::harness::drain::comparison::run(400);
+    comparison::run(Size::Sample);
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! The property: with `drain_connections`, no connection fares worse than without it, apart from the documented costs.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vrrpd_proto::drain::GRACE_PERIOD;
@@ -11,42 +10,21 @@ use super::super::conf::{ms, secs};
 use super::super::seeds::{seeds, single_seed};
 use super::hiccup::Hiccup;
 use super::plan::{Plan, steps};
-use super::run::{Run, Sample};
+use super::run::{NodeState, Run, Sample};
 use super::session::{Accepted, Fate, Session};
+use super::tally::{Change, Size, Tally};
 
 /// How much longer the segments of a connection may go unanswered, and how long rules may outlast the last drain.
 const TOLERANCE: Duration = secs(3);
 /// For how long a lost advert or announcement may keep SYNs from the master.
 const BRIEF_LOSS: Duration = ms(500);
-
-/// What the keyword has changed for one connection. `docs/reference/switchover.md` and
-/// `docs/dev/handover-internals.md` list the costs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Change {
-    None,
-    Saved,
-    ResetAtTimeLimit,
-    ResetInFailure,
-    ResetAfterStop,
-    /// The old master accepted the connection after it had left MASTER, and its drain failed through a further event or
-    /// a split brain. Without the keyword, the client would have waited for the successor.
-    AcceptedByOldMaster,
-    /// The VIP has moved on to a third node, which forwards only to its own predecessor.
-    ResetAfterThirdMaster,
-    /// After a hiccup, the successor has not forwarded for 3 s. Without the keyword, an idle client would keep the
-    /// connection until a later return of the VIP.
-    ResetWithoutForwarding,
-    /// Two masters have drawn the client back and forth for longer than a hiccup. Their announcements, which
-    /// a parting advert shifts, decide which connections break.
-    ResetInSplitBrain,
-    /// The connection breaks only with the keyword, but the runs have come to differ in their masters.
-    OtherElections,
-}
+/// How soon after the end of a drain the master announces the VIPs.
+const ANNOUNCEMENT_DELAY: Duration = ms(500);
 
 #[expect(clippy::print_stdout, reason = "the numbers of saved and lost connections belong to the result")]
-pub(crate) fn run(default_seeds: u64) {
-    let seeds = seeds(default_seeds);
-    let mut changes: BTreeMap<Change, u64> = BTreeMap::new();
+pub(crate) fn run(size: Size) {
+    let seeds = seeds(size.scenarios());
+    let mut tally = Tally::default();
     let mut violations = Vec::new();
     for seed in seeds.clone() {
         let plan = Plan::generate(seed);
@@ -56,7 +34,7 @@ pub(crate) fn run(default_seeds: u64) {
             println!("With the keyword:\n{}Without it:\n{}", with.timeline(), without.timeline());
         }
         match (Comparison { plan: &plan, with: &with, without: &without }).judge() {
-            Ok(found) => found.into_iter().for_each(|change| *changes.entry(change).or_default() += 1),
+            Ok(changes) => tally.add(changes),
             Err(harm) => violations.push(format!(
                 "SEED={seed}: {harm}\n  {:?}, fast_handover {}, {:?}\n  {:?}\n  {:?}",
                 plan.site, plan.has_fast_handover, plan.keyword.time, plan.events, plan.hiccups
@@ -64,10 +42,13 @@ pub(crate) fn run(default_seeds: u64) {
         }
     }
 
-    println!("Connections in {} scenarios: {changes:?}", seeds.end - seeds.start);
+    println!("In {} scenarios: {tally:?}", seeds.end - seeds.start);
     let first = violations[..violations.len().min(10)].join("\n");
     assert!(violations.is_empty(), "{} scenarios do harm. The first are:\n{first}", violations.len());
-    assert!(seeds.count() < 100 || changes.contains_key(&Change::Saved), "no connection is drained");
+    // Other seeds have other numbers.
+    if seeds == (0..size.scenarios()) {
+        tally.assert_is_as_expected(size);
+    }
 }
 
 struct Comparison<'a> {
@@ -77,7 +58,7 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Returns the change for each connection, or a description of the first harm.
+    /// Returns the change for each connection and for each end of a drain, or a description of the first harm.
     fn judge(&self) -> Result<Vec<Change>, String> {
         let length = self.comparable_length();
         self.check_new_connections(length)?;
@@ -93,7 +74,29 @@ impl Comparison<'_> {
                 check_silence(with, without, length).and_then(|()| self.change(with, without, length));
             changes.push(change.map_err(|harm| format!("{plan:?}, {:?}: {harm}", with.accepted))?);
         }
+        for node in 0..self.plan.site.priorities.len() {
+            changes.extend(self.ends_of_drains(node));
+        }
         Ok(changes)
+    }
+
+    /// Returns whether the master has announced the VIPs after each drain of `node` for which it has forwarded.
+    fn ends_of_drains(&self, node: usize) -> Vec<Change> {
+        let samples = &self.with.samples;
+        let mut ends = Vec::new();
+        for step in 1..samples.len() {
+            let (before, after) = (&samples[step - 1].nodes, &samples[step].nodes);
+            let has_ended =
+                before[node].is_draining() && !after[node].has_drain_state && !after[node].holds_vip;
+            let Some(master) = before.iter().position(NodeState::is_forwarding).filter(|_| has_ended) else {
+                continue;
+            };
+
+            let mut following = samples[step..].iter().take(steps(ANNOUNCEMENT_DELAY));
+            let is_announced = following.any(|sample| sample.nodes[master].has_announced);
+            ends.push(if is_announced { Change::AnnouncedAfterDrain } else { Change::UnannouncedAfterDrain });
+        }
+        ends
     }
 
     /// Returns for how many steps both runs have the same masters. A parting advert and its answer shift the later
@@ -174,8 +177,8 @@ impl Comparison<'_> {
         let mut in_vain = 0;
         for (step, sample) in self.with.samples.iter().enumerate() {
             let state = sample.nodes[node];
-            let is_forwarding = state.has_drain_state && state.holds_vip && !state.is_paused;
-            let is_draining = sample.nodes.iter().any(|other| other.has_drain_state && !other.holds_vip);
+            let is_forwarding = state.is_forwarding() && !state.is_paused;
+            let is_draining = sample.nodes.iter().any(NodeState::is_draining);
             let is_renewed =
                 self.plan.upgraded_in(step) == Some(node) || self.plan.has_hiccup_boundary_in(step);
 
@@ -198,18 +201,24 @@ impl Comparison<'_> {
             _ => return Ok(Change::None),
         }
 
-        if length < self.plan.length {
+        // Only what has happened by this step can excuse the break.
+        let step = with.broke_in();
+        if length < self.plan.length && length <= step {
             return Ok(Change::OtherElections);
         }
 
         let is_early = accepted.step < control.step;
-        let has_further_event = self.plan.events.iter().any(|event| event.step > accepted.step);
+        let has_further_event =
+            self.plan.events.iter().any(|event| accepted.step < event.step && event.step <= step);
         if is_early && (has_further_event || self.has_split_brain_before(accepted.step)) {
             return Ok(Change::AcceptedByOldMaster);
         }
-        let cost =
-            if let Fate::Reset(step) = with.fate { self.documented_reset(accepted, step) } else { None };
-        cost.ok_or(format!("the connection is {:?}, but completes without the keyword", with.fate))
+
+        let cost = if let Fate::Reset(_) = with.fate { self.documented_reset(accepted, step) } else { None };
+        cost.ok_or(format!(
+            "the connection is {:?} since step {step}, but completes without the keyword",
+            with.fate
+        ))
     }
 
     /// Whether two nodes have held the VIP for longer than in a handover.
@@ -235,10 +244,9 @@ impl Comparison<'_> {
         let without_vip = states.iter().take_while(|state| !state.holds_vip).count();
         let before = &samples[step.saturating_sub(1)].nodes;
         let host_before = before[accepted.connection.host()];
-        let is_forwarded =
-            host_before.has_link && before.iter().any(|node| node.holds_vip && node.has_drain_state);
+        let is_forwarded = host_before.has_link && before.iter().any(NodeState::is_forwarding);
         let has_lost_vip_in_pause =
-            self.plan.has_event(Event::DeleteVip) && host_before.is_paused && !host_before.holds_vip;
+            self.plan.has_event_by(Event::DeleteVip, step) && host_before.is_paused && !host_before.holds_vip;
         if states[0].is_down {
             Some(Change::ResetAfterStop)
         } else if without_vip >= steps(self.plan.keyword.time - secs(1)) {
@@ -247,7 +255,7 @@ impl Comparison<'_> {
             Some(Change::ResetInFailure)
         } else if count_masters(&samples[accepted.step..]) > 2 {
             Some(Change::ResetAfterThirdMaster)
-        } else if self.plan.has_hiccups() && without_vip >= steps(GRACE_PERIOD) && !is_forwarded {
+        } else if self.plan.has_hiccups_by(step) && without_vip >= steps(GRACE_PERIOD) && !is_forwarded {
             Some(Change::ResetWithoutForwarding)
         } else if self.length_of_split_brain(step) > steps(Hiccup::MAX_LENGTH) {
             Some(Change::ResetInSplitBrain)

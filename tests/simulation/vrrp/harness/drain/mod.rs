@@ -7,3 +7,4 @@ mod plan;
 mod run;
 mod session;
 pub(crate) mod survival;
+pub(crate) mod tally;

@@ -84,10 +84,21 @@ impl Plan {
 
     /// Whether the plan has a hiccup, or a failing check or a lost link that may be one.
     pub(super) fn has_hiccups(&self) -> bool {
-        !self.hiccups.is_empty() || self.has_event(Event::ServiceFails) || self.has_event(Event::LinkDown)
+        self.has_hiccups_by(self.length)
     }
 
-    pub(super) fn has_event(&self, event: Event) -> bool {
+    /// Like [`Self::has_hiccups`], for those that have begun by `step`.
+    pub(super) fn has_hiccups_by(&self, step: usize) -> bool {
+        self.hiccups.iter().any(|hiccup| hiccup.begins <= step)
+            || self.has_event_by(Event::ServiceFails, step)
+            || self.has_event_by(Event::LinkDown, step)
+    }
+
+    pub(super) fn has_event_by(&self, event: Event, step: usize) -> bool {
+        self.events.iter().any(|planned| planned.event == event && planned.step <= step)
+    }
+
+    fn has_event(&self, event: Event) -> bool {
         self.events.iter().any(|planned| planned.event == event)
     }
 

@@ -33,6 +33,8 @@ pub(super) struct NodeState {
     pub(super) is_paused: bool,
     pub(super) has_link: bool,
     pub(super) has_drain_state: bool,
+    /// Whether the node has announced VIPs in this step.
+    pub(super) has_announced: bool,
 }
 
 /// The state of the cluster in one step.
@@ -99,6 +101,7 @@ impl<'a> Runner<'a> {
     fn run(mut self) -> Run {
         let vip = self.plan.site.vips()[0];
         for step in 0..self.plan.length {
+            let began = self.lan.now();
             for planned in self.plan.events.iter().filter(|planned| planned.step == step) {
                 self.apply(planned.node, planned.event);
             }
@@ -111,7 +114,10 @@ impl<'a> Runner<'a> {
             for session in &mut self.result.sessions {
                 session.advance(&mut self.lan, vip, step);
             }
-            let nodes = self.lan.hosts().iter().map(|host| NodeState::of(host, vip)).collect();
+            let mut nodes = Vec::new();
+            for (node, host) in self.lan.hosts().iter().enumerate() {
+                nodes.push(NodeState::of(host, vip, self.lan.observer.has_announced(node, began)));
+            }
             self.result.samples.push(Sample { syn: self.lan.syn_outcome(vip), nodes });
         }
         self.result
@@ -147,7 +153,7 @@ impl<'a> Runner<'a> {
 }
 
 impl NodeState {
-    fn of(host: &Host, vip: IpAddr) -> Self {
+    fn of(host: &Host, vip: IpAddr, has_announced: bool) -> Self {
         let is_off = matches!(host.state(), HostState::Off | HostState::Stopped | HostState::WorkerDead);
         let has_link = host.links().all(|link| link.up);
         Self {
@@ -158,7 +164,16 @@ impl NodeState {
             has_link,
             is_failing: has_link && host.engine().is_some_and(is_failing),
             has_drain_state: host.has_drain_state(),
+            has_announced,
         }
+    }
+
+    pub(super) fn is_draining(&self) -> bool {
+        self.has_drain_state && !self.holds_vip
+    }
+
+    pub(super) fn is_forwarding(&self) -> bool {
+        self.has_drain_state && self.holds_vip
     }
 
     fn describe(&self) -> String {

@@ -42,6 +42,10 @@ pub(super) struct Session {
     plan: SessionPlan,
     pub(super) accepted: Option<Accepted>,
     pub(super) fate: Fate,
+    /// The first step in which the server has reset the connection. An idle client notices that only later.
+    reset_by_server: Option<usize>,
+    /// The last step in which a segment would have reached the server.
+    last_reachable: usize,
     /// For each step, whether the client has sent a segment that got neither a reply nor a reset.
     pub(super) is_unanswered: Vec<bool>,
     /// For each step, whether a segment would have been answered, even if the connection has ended.
@@ -54,6 +58,8 @@ impl Session {
             plan,
             accepted: None,
             fate: Fate::Open,
+            reset_by_server: None,
+            last_reachable: 0,
             is_unanswered: Vec::new(),
             would_be_answered: Vec::new(),
         }
@@ -63,9 +69,25 @@ impl Session {
     pub(super) fn advance(&mut self, lan: &mut Lan<impl Observer>, vip: IpAddr, step: usize) {
         let outcome = self.accepted.map(|accepted| lan.segment_outcome(accepted.connection));
         self.would_be_answered.push(outcome.is_some_and(|outcome| outcome != SegmentOutcome::Lost));
+        if outcome.is_none_or(|outcome| outcome == SegmentOutcome::Delivered) {
+            self.last_reachable = step;
+        }
+        if self
+            .accepted
+            .is_some_and(|accepted| lan.reply_outcome(accepted.connection) == SegmentOutcome::Reset)
+        {
+            self.reset_by_server.get_or_insert(step);
+        }
 
         let is_unanswered = self.act(lan, vip, step);
         self.is_unanswered.push(is_unanswered);
+    }
+
+    /// Returns the step in which a connection that has not completed was reset, or from which it was unreachable.
+    pub(super) fn broke_in(&self) -> usize {
+        let reset_of_client = if let Fate::Reset(step) = self.fate { Some(step) } else { None };
+        let first_reset = self.reset_by_server.into_iter().chain(reset_of_client).min();
+        first_reset.unwrap_or(self.last_reachable + 1)
     }
 
     /// Does what the client does in `step`. Returns whether it has sent a segment of its connection that was lost.
