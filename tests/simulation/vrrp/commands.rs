@@ -14,6 +14,7 @@ use vrrpd_proto::engine::{
 use vrrpd_proto::vrrp::{AdminState, Adverts, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Observer, Random, Step, wire};
 
+use super::harness::action_trace;
 use super::harness::conf::{ms, secs};
 use super::harness::models::{address, instance, model};
 
@@ -28,6 +29,7 @@ struct Invariants {
 
 impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         if matches!(step.cause, lan::Cause::Setup) {
             return;
         }

@@ -11,6 +11,7 @@ use vrrpd_proto::takeover::services as takeover;
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{AgentBehavior, Cause, HostState, Lan, Observer, Random, Step, wire};
 
+use super::harness::action_trace;
 use super::harness::conf::{ms, secs};
 use super::harness::faults::{inject_fault, repair_all};
 use super::harness::models::{address, fenced, instance, model, preempting};
@@ -27,6 +28,7 @@ pub(crate) struct Invariants {
 
 impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         if !matches!(step.cause, Cause::Setup) && std::env::var("SHOW").is_ok() {
             self.last.push(format!("{} host {} {:?} {:?}", step.at, step.host, step.cause, step.actions));
         }

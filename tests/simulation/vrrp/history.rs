@@ -9,6 +9,8 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::vrrp::{self, InterfaceAddress, NoticeKind};
 use vrrpd_simulate::lan::{Cause, Observer, Step};
 
+use super::harness::action_trace;
+
 /// Maximum number of events in the simulation history, about one day of a master's adverts. Older ones are dropped.
 const MAX_ENTRIES: usize = 100_000;
 
@@ -91,6 +93,7 @@ fn events_of(action: &vrrp::Action, step: &Step<'_>) -> Vec<HostEvent> {
 
 impl Observer for History {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         match step.cause {
             Cause::Start | Cause::Resume => self.push(step, HostEvent::Started),
             Cause::Check { name, passed } => {

@@ -9,6 +9,7 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
 use vrrpd_simulate::lan::{Cause, HostState, Lan, Observer, Random, Step, wire};
 
+use super::harness::action_trace;
 use super::harness::conf::{ms, secs};
 use super::harness::faults::{inject_fault, repair_all};
 use super::harness::models::{SERVICES, address, grouped, instance, leased, leased_with, model};
@@ -43,6 +44,7 @@ impl Invariants {
 
 impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         let answers = |state| !matches!(state, HostState::Off | HostState::Suspended);
         let who_has = |vrid: &u8| -> Vec<usize> {
             let has = |one: &vrrpd_simulate::lan::Host| {

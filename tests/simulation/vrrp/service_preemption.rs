@@ -12,6 +12,7 @@ use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::{Conflict, Reason, State};
 use vrrpd_simulate::lan::{AgentBehavior, Lan, Observer, Step, wire};
 
+use super::harness::action_trace;
 use super::harness::conf::{ms, secs};
 use super::harness::models::{SERVICES, address, instance, model};
 
@@ -32,6 +33,7 @@ struct SingleNode {
 
 impl Observer for SingleNode {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         let active = step
             .hosts
             .iter()

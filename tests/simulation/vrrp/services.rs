@@ -10,6 +10,7 @@ use vrrpd_proto::takeover::services as takeover;
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{AgentBehavior, Cause, HostState, Lan, Observer, Random, Step, wire};
 
+use super::harness::action_trace;
 use super::harness::conf::{ms, secs};
 use super::harness::models::{SERVICES, address, instance, model};
 
@@ -28,6 +29,7 @@ struct Invariants {
 
 impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         if matches!(step.cause, Cause::Setup) {
             return;
         }

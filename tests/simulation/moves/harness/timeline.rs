@@ -8,6 +8,8 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::vrrp::{Reason, State};
 use vrrpd_simulate::lan::{Observer, Step};
 
+use crate::vrrp::harness::action_trace;
+
 /// The longest times for which a VIP has not been on exactly one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Lapses {
@@ -101,6 +103,7 @@ impl Timeline {
 
 impl Observer for Timeline {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         self.record_events(step);
 
         for placement in &mut self.placements {

@@ -20,6 +20,7 @@ use super::log;
 use super::notifications::Notifications;
 use super::preview::Predicted;
 use super::settings::{Edit, Revision, SECOND};
+use crate::vrrp::harness::action_trace;
 use crate::vrrp::harness::conf::{ms, secs};
 use crate::vrrp::harness::models::address;
 
@@ -424,6 +425,7 @@ impl Invariants {
 
 impl Observer for Invariants {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         if matches!(step.cause, Cause::Setup) {
             return;
         }

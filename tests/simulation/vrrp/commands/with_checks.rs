@@ -10,6 +10,7 @@ use vrrpd_proto::engine::{Action, CommandInfo, OperatorAction, OperatorCommand};
 use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use vrrpd_simulate::lan::{Lan, Observer, Step, wire};
 
+use crate::vrrp::harness::action_trace;
 use crate::vrrp::harness::conf::{ms, secs};
 use crate::vrrp::harness::models::{SERVICES, address, instance, leased, model, preempting};
 
@@ -26,6 +27,7 @@ struct Recorder {
 
 impl Observer for Recorder {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         self.ran_twice |= step.hosts.iter().filter(|host| host.services().next().is_some()).count() > 1;
         for action in step.actions.iter().filter(|_| step.host == 0) {
             if let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action

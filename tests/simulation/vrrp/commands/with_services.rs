@@ -10,6 +10,7 @@ use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
 use vrrpd_proto::takeover::services::Task::{Start, Stop};
 use vrrpd_simulate::lan::{AgentBehavior, Lan, Observer, Step, wire};
 
+use crate::vrrp::harness::action_trace;
 use crate::vrrp::harness::conf::{ms, secs};
 use crate::vrrp::harness::models::{SERVICES, address, fenced, instance, leased, model, preempting};
 
@@ -32,6 +33,7 @@ struct OverlapRecorder {
 
 impl Observer for OverlapRecorder {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         let nodes_with =
             |name| step.hosts.iter().filter(|host| host.services().any(|one| one == name)).count();
         self.ran_twice |= nodes_with("fs") > 1 || nodes_with("app") > 1;

@@ -11,6 +11,7 @@ use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::vrrp::{self, NoticeKind, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Network, Observer, Packet};
 
+use super::action_trace;
 use super::conf::{Conf, own_address};
 use super::down_timer::ReceivedAdvert;
 use super::invariants::{Cause, Record, Step};
@@ -458,6 +459,7 @@ impl Monitor {
 
 impl Observer for Monitor {
     fn observe(&mut self, seen: &lan::Step<'_>) {
+        action_trace::record(seen);
         if matches!(seen.cause, lan::Cause::Setup) {
             assert!(seen.actions.is_empty(), "acted before the start");
             return;

@@ -3,6 +3,7 @@
 
 #![allow(dead_code, reason = "each of the two test targets uses only a part of the harness")]
 
+pub(crate) mod action_trace;
 pub(crate) mod client;
 pub(crate) mod conf;
 mod down_timer;

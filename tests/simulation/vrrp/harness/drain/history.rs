@@ -8,6 +8,7 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::vrrp::{self, NoticeKind};
 use vrrpd_simulate::lan::{Lan, Observer, Step, wire};
 
+use super::super::action_trace;
 use super::super::client::site::{CHECK, Site};
 use super::super::conf::secs;
 use super::super::models::model;
@@ -70,6 +71,7 @@ impl History {
 
 impl Observer for History {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         let (at, node) = (step.at, step.host);
         for action in step.actions {
             match action {

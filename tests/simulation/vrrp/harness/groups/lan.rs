@@ -11,6 +11,7 @@ use vrrpd_proto::engine::{Action, Engine};
 use vrrpd_proto::vrrp::{self, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Interface, Machine, Observer};
 
+use super::super::action_trace;
 use super::super::conf::{pick, us};
 use super::invariants::{Cause, Record, Step};
 use super::{GROUPS, LINKS, is_on, number_in, own_address};
@@ -209,6 +210,7 @@ impl Monitor {
 
 impl Observer for Monitor {
     fn observe(&mut self, seen: &lan::Step<'_>) {
+        action_trace::record(seen);
         let host = &seen.hosts[seen.host];
         let Some(cause) = Cause::of(&seen.cause) else {
             assert!(seen.actions.is_empty(), "acted before the start");

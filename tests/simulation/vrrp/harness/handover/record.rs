@@ -9,6 +9,8 @@ use vrrpd_proto::engine::Action;
 use vrrpd_proto::vrrp;
 use vrrpd_simulate::lan::{Observer, Step};
 
+use super::super::action_trace;
+
 #[derive(Default)]
 pub(crate) struct Record {
     holders: BTreeMap<IpAddr, Holders>,
@@ -16,6 +18,8 @@ pub(crate) struct Record {
     longest_overlap: Duration,
     actions: Vec<String>,
     releases: Vec<Release>,
+    /// For each node, when it has last announced VIPs.
+    announced_at: BTreeMap<usize, Instant>,
 }
 
 /// A priority 0 advert of node 0.
@@ -54,6 +58,11 @@ impl Record {
         &self.releases
     }
 
+    /// Whether `node` has announced VIPs after `since`.
+    pub(crate) fn has_announced(&self, node: usize, since: Instant) -> bool {
+        self.announced_at.get(&node).is_some_and(|at| *at > since)
+    }
+
     fn count_holders(&mut self, vip: IpAddr, step: &Step<'_>) {
         let count = step.hosts.iter().filter(|host| host.holds_since(vip).is_some()).count();
         let Some(before) = self.holders.get_mut(&vip) else {
@@ -73,9 +82,15 @@ impl Record {
 
 impl Observer for Record {
     fn observe(&mut self, step: &Step<'_>) {
+        action_trace::record(step);
         for vip in step.added.iter().chain(step.removed) {
             self.count_holders(*vip, step);
         }
+        if step.actions.iter().any(|action| matches!(action, Action::Vrrp(_, vrrp::Action::Announce { .. })))
+        {
+            self.announced_at.insert(step.host, step.at);
+        }
+
         if step.host != 0 {
             return;
         }
