@@ -1,7 +1,7 @@
 //! Which problem accounts for which other problem, finding or verdict of the same instance.
 
-use vrrpd_proto::doctor::relations;
-pub(super) use vrrpd_proto::doctor::relations::EFFECTS;
+use vrrpd_proto::health::relations;
+pub(super) use vrrpd_proto::health::relations::EFFECTS;
 use vrrpd_proto::health::{Code, Severity};
 
 use crate::api::{Problem, VipVerdict};

@@ -1,9 +1,8 @@
 //! The verdict, causes and findings that only the running daemon can provide.
 
 use super::code::{Code, Severity};
-use super::relations;
 use super::report::{Availability, CauseAndRemedy, Finding, InstanceReport, MAX_LISTED};
-use crate::health;
+use crate::health::{self, relations};
 
 const RESTORE_STANDBY: &str = "Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.";
 const REPAIR_MASTER: &str =

@@ -27,7 +27,6 @@ mod peers;
 mod plan;
 mod ports;
 mod probed_vips;
-pub mod relations;
 mod reply_routes;
 mod report;
 mod routers;

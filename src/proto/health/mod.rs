@@ -9,6 +9,7 @@ mod advert_protocol;
 mod code;
 mod failure;
 mod problem;
+pub mod relations;
 
 pub use advert_protocol::name_advert_protocol;
 pub use code::{Code, Severity};

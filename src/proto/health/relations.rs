@@ -1,6 +1,6 @@
 //! Which health problem accounts for which other one. `doctor`, `status`, `why` and the status page share this table.
 
-use crate::health::Code;
+use super::code::Code;
 
 /// The codes that another problem can account for. None of them accounts for another.
 pub const EFFECTS: [Code; 3] = [Code::SplitBrain, Code::NoStandby, Code::ConfigDrift];
