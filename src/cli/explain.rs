@@ -3,7 +3,6 @@
 use clap::builder::Styles;
 use vrrpd_config::lint::{self, failover};
 use vrrpd_model::text::nearest;
-use vrrpd_proto::doctor;
 use vrrpd_proto::health::Code;
 
 use super::help::wrap;
@@ -34,7 +33,7 @@ pub(super) fn health_codes() -> impl Iterator<Item = (&'static str, &'static str
 
 /// Iterates over the codes that `vrrpd doctor` reports, each with its title.
 pub(super) fn doctor_codes() -> impl Iterator<Item = (&'static str, &'static str)> {
-    doctor::Code::all().map(|code| (code.as_str(), code.title()))
+    vrrpd_doctor::Code::all().map(|code| (code.as_str(), code.title()))
 }
 
 /// Iterates over the codes of all kinds, each with its title.
@@ -110,7 +109,7 @@ pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownC
         );
         return Ok([heading(problem.title()), prose(&kind), prose(problem.remedy())].join("\n"));
     }
-    if let Some(finding) = doctor::Code::from_name(code) {
+    if let Some(finding) = vrrpd_doctor::Code::from_name(code) {
         return Ok(
             [heading(finding.title()), prose(finding.explanation()), prose(finding.remedy())].join("\n")
         );

@@ -5,7 +5,6 @@
 
 pub mod balancer;
 pub mod bfd;
-pub mod doctor;
 pub mod drain;
 pub mod engine;
 pub mod health;

@@ -32,7 +32,7 @@ path = "$root/tests/fuzz/fuzzer.rs"
 [dependencies]
 libfuzzer-sys = "0.4"
 vrrpd = { path = "$root" }
-$(for crate in config control model proto sys; do echo "vrrpd-$crate = { path = \"$root/src/$crate\" }"; done)
+$(for crate in config control doctor model proto sys; do echo "vrrpd-$crate = { path = \"$root/src/$crate\" }"; done)
 $(for crate in chrono serde_json tokio tracing tracing-subscriber; do
     echo "$crate = { version = \"*\", default-features = false }"
 done)

@@ -9,8 +9,17 @@ use std::path::Path;
 use syn::visit::{self, Visit};
 use syn::{Attribute, Ident, ItemMod, ItemUse, UseTree, Visibility};
 
-const CRATES: [&str; 8] =
-    ["src", "src/model", "src/host", "src/config", "src/proto", "src/sys", "src/control", "src/simulate"];
+const CRATES: [&str; 9] = [
+    "src",
+    "src/model",
+    "src/host",
+    "src/config",
+    "src/proto",
+    "src/doctor",
+    "src/sys",
+    "src/control",
+    "src/simulate",
+];
 
 /// The segments of a path, from the root of its crate.
 type ItemPath = Vec<String>;

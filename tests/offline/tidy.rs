@@ -9,8 +9,11 @@ use vrrpd_proto::health::Code;
 /// The compiler enforces the layering between crates.
 const LAYERS: &[(&str, &[&str])] = &[
     ("src/config", &["text", "source", "tree", "draft", "keyword", "validate"]),
-    ("src/proto", &["packet", "bfd", "track", "vrrp", "notify", "balancer", "engine", "doctor"]),
+    ("src/proto", &["packet", "bfd", "track", "vrrp", "notify", "balancer", "engine"]),
 ];
+
+/// The crates that only compute, so that tests can run them without a host.
+const CRATES_WITHOUT_IO: &[&str] = &["src/proto", "src/doctor"];
 
 /// A longer file has more than one job. Split its type; do not compress its code.
 const MAX_LINES: usize = 1300;
@@ -63,17 +66,24 @@ fn a_module_imports_no_higher_layer() {
 }
 
 #[test]
-fn the_protocol_crate_does_no_io() {
-    let manifest = read("src/proto/Cargo.toml");
-    for dependency in ["tokio", "nix", "libc", "socket2", "vrrpd-host", "vrrpd-sys"] {
-        assert!(!manifest.contains(dependency), "src/proto/Cargo.toml names {dependency}");
-    }
+fn the_crates_that_only_compute_do_no_io() {
+    let sources = sources();
     let mut violations = Vec::new();
-    for source in sources().iter().filter(|source| source.path.starts_with("src/proto/")) {
-        let code = source.code();
-        let uses = ["std::fs", "std::process", "std::thread", "Instant::now", "SystemTime::now"];
-        violations
-            .extend(uses.iter().filter(|io| code.contains(*io)).map(|io| format!("{}: {io}", source.path)));
+    for root in CRATES_WITHOUT_IO {
+        let manifest = read(&format!("{root}/Cargo.toml"));
+        for dependency in ["tokio", "nix", "libc", "socket2", "vrrpd-host", "vrrpd-sys"] {
+            assert!(!manifest.contains(dependency), "{root}/Cargo.toml names {dependency}");
+        }
+
+        let directory = format!("{root}/");
+        for source in sources.iter().filter(|source| source.path.starts_with(&directory)) {
+            let code = source.code();
+            for io in ["std::fs", "std::process", "std::thread", "Instant::now", "SystemTime::now"] {
+                if code.contains(io) {
+                    violations.push(format!("{}: {io}", source.path));
+                }
+            }
+        }
     }
     assert_none(&violations);
 }

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 
 use vrrpd_config::lint::name_of_service;
 use vrrpd_config::{FileSource, Outline, Request};
-use vrrpd_proto::doctor::{Code, Report};
+use vrrpd_doctor::{Code, Report};
 
 use crate::cli::allow_comments::AllowComments;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use vrrpd_doctor::Report;
 use vrrpd_model::config::{LeaseStore, Model};
-use vrrpd_proto::doctor::Report;
 
 /// Drops the privileges of the process, and asks etcd clusters for their versions. The daemon has the client for that.
 pub(super) type ReadEtcdVersions = fn(&[Arc<LeaseStore>]) -> Vec<Option<String>>;

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use vrrpd_control::api::json_line;
-use vrrpd_model::units::Family;
-use vrrpd_proto::doctor::{
+use vrrpd_doctor::{
     CarpHost, CauseAndRemedy, FileFinding, Finding, InstanceReport, Report, Router, Severity,
 };
+use vrrpd_model::units::Family;
 
 pub(super) fn render(report: &Report) -> String {
     let of_instances = report

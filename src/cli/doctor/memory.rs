@@ -1,6 +1,6 @@
 //! Points out a VRRP process that cannot keep its code in memory.
 
-use vrrpd_proto::doctor::Report;
+use vrrpd_doctor::Report;
 use vrrpd_sys::resident_code;
 
 /// It is only a note, because most containers have such a limit, and the node works until its memory runs short.

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use vrrpd_config::{ConfigDiagnostic, Consequence, Level, Problem, Request, ScriptKind, Setting, lint, read};
+use vrrpd_doctor::{Difference, FileFinding};
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
 use vrrpd_model::config::{Authentication, Command, Model, Transport};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::doctor::{self, Difference, FileFinding};
 
 /// The differences that concern this node.
 #[derive(Default)]
@@ -22,8 +22,8 @@ impl Differences {
     pub(super) fn into_warnings_and_notes(self, is_migrating: bool) -> (Vec<FileFinding>, Vec<FileFinding>) {
         let Self { found, prevents_start } = self;
         let is_fault = |code| match code {
-            doctor::Code::Migration(Difference::ConfigurationError) => prevents_start,
-            doctor::Code::Migration(difference) => difference.outlasts_migration(),
+            vrrpd_doctor::Code::Migration(Difference::ConfigurationError) => prevents_start,
+            vrrpd_doctor::Code::Migration(difference) => difference.outlasts_migration(),
             _ => false,
         };
         found.into_iter().partition(|one| is_migrating || is_fault(one.finding.code))

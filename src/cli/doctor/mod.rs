@@ -18,11 +18,11 @@ use std::time::Duration;
 use nix::unistd::geteuid;
 use vrrpd_config::{FileSource, Level, Request, config_ids, read};
 use vrrpd_control::client;
-use vrrpd_model::config::Model;
-use vrrpd_model::text::visible_path;
-use vrrpd_proto::doctor::{
+use vrrpd_doctor::{
     BalancerObservation, Check, Examination, Identity, Observation, Plan, Report, Severity, Shell, Skipped,
 };
+use vrrpd_model::config::Model;
+use vrrpd_model::text::visible_path;
 use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, SystemTime};
 
 use vrrpd_control::api::{InstanceState, Node, Problem, Verdict, VipStatus, VipVerdict};
+use vrrpd_doctor::{Availability, CauseAndRemedy, DaemonProblem, DaemonVerdict, DaemonView, Severity};
 use vrrpd_model::config::Model;
-use vrrpd_proto::doctor::{Availability, CauseAndRemedy, DaemonProblem, DaemonVerdict, DaemonView, Severity};
 use vrrpd_proto::health::{self, Code};
 
 /// Time in MASTER after which the daemon has reported `advert_send_failed`, in addition to one advert interval.

@@ -4,8 +4,8 @@ mod scenario;
 
 use std::ffi::OsString;
 
+use vrrpd_doctor::{CauseAndRemedy, Code, Finding, InstanceReport, Router, Unchecked};
 use vrrpd_model::units::{Family, IfName, Vrid};
-use vrrpd_proto::doctor::{CauseAndRemedy, Code, Finding, InstanceReport, Router, Unchecked};
 
 use super::*;
 use crate::cli::invocation::{Environment, parse_in};

@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use clap::builder::styling::{AnsiColor, Style};
 use vrrpd_control::text::count;
-use vrrpd_model::text::visible;
-use vrrpd_model::units::IfName;
-use vrrpd_proto::doctor::{
+use vrrpd_doctor::{
     Availability, CarpHost, Code, FileFinding, Finding, InstanceReport, Report, Router, Severity, Unchecked,
 };
+use vrrpd_model::text::visible;
+use vrrpd_model::units::IfName;
 use vrrpd_proto::packet::format_addresses;
 
 use crate::cli::stream::Terminal;

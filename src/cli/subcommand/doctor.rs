@@ -6,9 +6,9 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use vrrpd_doctor::Code;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{IfName, parse_duration};
-use vrrpd_proto::doctor::Code;
 
 use crate::cli::Options;
 use crate::cli::flags::Flags;

@@ -15,7 +15,7 @@ pub struct ServiceDestination {
 }
 
 /// Returns the destinations with NAT that `server` can put into the IPVS table.
-pub(crate) fn nat_destinations(model: &Model, server: &VirtualServer) -> Vec<ServiceDestination> {
+pub fn nat_destinations(model: &Model, server: &VirtualServer) -> Vec<ServiceDestination> {
     let (plan, reals) = full_plan(model, server, Groups::default().key(server));
     let members = reals.iter().map(|(real, _)| &real.member).chain(&plan.sorry);
 

@@ -4,10 +4,8 @@ use std::collections::HashMap;
 use std::io;
 use std::path::Path;
 
+use vrrpd_doctor::{BalancerObservation, BalancerPlan, Check, Counters, RealServerCounters, RouteQuery};
 use vrrpd_proto::balancer::{ServiceDestination, Traffic, TrafficCounters};
-use vrrpd_proto::doctor::{
-    BalancerObservation, BalancerPlan, Check, Counters, RealServerCounters, RouteQuery,
-};
 
 use super::skips::Skips;
 use super::{ipvs_connections, routes};

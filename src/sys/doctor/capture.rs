@@ -5,8 +5,8 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_doctor::{AdvertLog, Observation, Plan};
 use vrrpd_model::units::IfIndex;
-use vrrpd_proto::doctor::{AdvertLog, Observation, Plan};
 use vrrpd_proto::packet::captured_datagram;
 use vrrpd_proto::track::Interfaces;
 

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::IpAddr;
 
-use vrrpd_proto::doctor::ConntrackUsage;
+use vrrpd_doctor::ConntrackUsage;
 
 use crate::kernel::sysctl;
 use crate::kernel::vrrp_socket::{AUTHENTICATION_HEADER, VRRP};

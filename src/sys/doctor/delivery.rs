@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use std::{fs, io};
 
+use vrrpd_doctor::{AdvertLog, Plan};
 use vrrpd_model::units::{Family, IfIndex};
-use vrrpd_proto::doctor::{AdvertLog, Plan};
 use vrrpd_proto::packet::{Datagram, ipv4_datagram};
 
 use super::socket::Receiver;

@@ -2,8 +2,8 @@
 
 use std::io;
 
+use vrrpd_doctor::{Chain, Check, Firewall, Hook, Plan, TableFamily};
 use vrrpd_model::units::{Family, IfName};
-use vrrpd_proto::doctor::{Chain, Check, Firewall, Hook, Plan, TableFamily};
 use vrrpd_proto::track::Interfaces;
 
 use super::iptables::FilterTable;

@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use vrrpd_proto::doctor::{Firewalld, Zones};
+use vrrpd_doctor::{Firewalld, Zones};
 
 const SETTINGS: &str = "/etc/firewalld/firewalld.conf";
 /// The values of `IPv6_rpfilter` that apply the strict filter to packets for this host.

@@ -9,8 +9,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
 
 use socket2::{Domain, Socket, Type};
+use vrrpd_doctor::{Check, Destination, Endpoint, Plan};
 use vrrpd_model::units::{Family, IfIndex};
-use vrrpd_proto::doctor::{Check, Destination, Endpoint, Plan};
 use vrrpd_proto::track::Interfaces;
 
 use super::routes::output_interface;

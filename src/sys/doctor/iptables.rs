@@ -3,8 +3,8 @@
 use std::{fs, io};
 
 use socket2::{Domain, Socket, Type};
+use vrrpd_doctor::{Hook, LegacyChain};
 use vrrpd_model::units::Family;
-use vrrpd_proto::doctor::{Hook, LegacyChain};
 
 use crate::kernel::sys::get_option;
 

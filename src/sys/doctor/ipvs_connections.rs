@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::{IpAddr, Ipv4Addr};
 
-use vrrpd_proto::doctor::ConnectionSummary;
+use vrrpd_doctor::ConnectionSummary;
 
 /// Maximum number of entries to read, so that a busy load balancer does not delay the report.
 const MAX_ENTRIES: usize = 200_000;

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::IpAddr;
 
-use vrrpd_proto::doctor::Listener;
+use vrrpd_doctor::Listener;
 
 /// The states of a listening TCP socket and of an unconnected UDP socket.
 const LISTEN: &str = "0A";

@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
+use vrrpd_doctor::{Check, Observation, Plan};
 use vrrpd_model::units::{Family, IfIndex};
-use vrrpd_proto::doctor::{Check, Observation, Plan};
 use vrrpd_proto::track::{Interfaces, Link};
 
 use self::balancer::Balancer;

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use vrrpd_doctor::{AdvertLog, Destination, Peer, Plan, Resolution};
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
-use vrrpd_proto::doctor::{AdvertLog, Destination, Peer, Plan, Resolution};
 use vrrpd_proto::packet::{ClaimKind, ReceivedClaim};
 use vrrpd_proto::track::Interfaces;
 use vrrpd_proto::vrrp::AddressProbe;

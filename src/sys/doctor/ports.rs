@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use netlink_packet_route::link::{InfoKind, InfoPortKind, LinkAttribute, LinkInfo, LinkMessage};
+use vrrpd_doctor::{Port, PortKind};
 use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, request_links};
 use vrrpd_model::units::IfIndex;
-use vrrpd_proto::doctor::{Port, PortKind};
 
 use crate::kernel::netlink::Requests;
 

@@ -7,11 +7,9 @@ use std::net::IpAddr;
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteProtocol, RouteType, RouteVia,
 };
+use vrrpd_doctor::{AdvertLog, Check, Destination, Peer, Plan, ReversePath, RouteQuery, SelectedRoute};
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::{IfIndex, is_link_local};
-use vrrpd_proto::doctor::{
-    AdvertLog, Check, Destination, Peer, Plan, ReversePath, RouteQuery, SelectedRoute,
-};
 use vrrpd_proto::track::Interfaces;
 
 use super::skips::Skips;

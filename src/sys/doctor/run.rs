@@ -4,7 +4,7 @@ use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use vrrpd_proto::doctor::{Check, Observation, Plan};
+use vrrpd_doctor::{Check, Observation, Plan};
 use vrrpd_proto::track::Interfaces;
 
 use super::capture::Capture;

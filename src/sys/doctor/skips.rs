@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use vrrpd_doctor::{Check, Skipped};
 use vrrpd_model::units::IfIndex;
-use vrrpd_proto::doctor::{Check, Skipped};
 
 /// The first reason for which each check failed on each interface.
 #[derive(Default)]

@@ -11,8 +11,8 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use vrrpd_doctor::{Check, Destination, Endpoint, EndpointTests, PeerTest, Plan, TestResult};
 use vrrpd_host::random_u64;
-use vrrpd_proto::doctor::{Check, Destination, Endpoint, EndpointTests, PeerTest, Plan, TestResult};
 use vrrpd_proto::packet::Datagram;
 
 use super::conntrack::Connections;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_doctor::{Check, Plan, ProbeRound, VipProbe};
 use vrrpd_model::units::{Family, IfIndex};
-use vrrpd_proto::doctor::{Check, Plan, ProbeRound, VipProbe};
 use vrrpd_proto::packet::{ClaimKind, ReceivedClaim};
 use vrrpd_proto::track::Interfaces;
 use vrrpd_proto::vrrp::AddressProbe;

@@ -13,10 +13,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use vrrpd_doctor::{Examination, Observation, Shell};
 use vrrpd_model::units::{
     AdvertInterval, Centiseconds, Family, Instant, MacAddr, Seconds, Vrid, WirePriority,
 };
-use vrrpd_proto::doctor::{Examination, Observation, Shell};
 use vrrpd_proto::drain::{DrainEvent, Signal};
 use vrrpd_proto::engine::{Event, ListenTo};
 use vrrpd_proto::packet::vrrp::decode;

@@ -2,12 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use vrrpd_doctor::{AdvertLog, Chain, Code, Counters, Hook, ProbeRound, RealServerCounters, TableFamily};
 use vrrpd_model::config::virtual_server::Protocol;
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr, WirePriority};
 use vrrpd_proto::balancer::{DestinationId, Selector, ServiceDestination, ServiceId};
-use vrrpd_proto::doctor::{
-    AdvertLog, Chain, Code, Counters, Hook, ProbeRound, RealServerCounters, TableFamily,
-};
 use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use vrrpd_proto::track::{Link, LinkAddress};
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
-use vrrpd_proto::doctor::{Code, Difference};
+use vrrpd_doctor::{Code, Difference};
 use vrrpd_test_support::sandbox;
 
 use super::site::{LIMIT, Report};

@@ -3,12 +3,12 @@
 //! The kernel passes the packets of a port to that interface, so a socket on the port receives no adverts.
 
 use vrrpd_model::units::IfIndex;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::{Observation, Port, PortKind};
 use super::report::Finding;
 use super::target::Target;
-use crate::track::Interfaces;
 
 pub(super) fn finding(
     target: &Target<'_>,

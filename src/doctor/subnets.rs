@@ -5,11 +5,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::config::{Model, Prefix};
 use vrrpd_model::units::{Family, IfIndex, is_link_local};
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::plan::VipProbe;
 use super::target::Target;
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// The addresses of each interface and family, without VIPs and link-local addresses.
 pub(super) struct Subnets(BTreeMap<(IfIndex, Family), Vec<Prefix>>);

@@ -1,7 +1,7 @@
 //! The logic of `vrrpd doctor`: what to observe on a host, and what the observations mean.
 //!
 //! An [`Examination`] derives a [`Plan`] from the configuration. The system layer carries it out and returns an
-//! [`Observation`], which the examination turns into a [`Report`].
+//! [`Observation`], which the examination turns into a [`Report`]. This crate does no I/O.
 
 mod addresses;
 mod adverts;

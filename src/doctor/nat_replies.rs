@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::{Forwarding, Protocol, VirtualServer};
+use vrrpd_proto::balancer::{Selector, ServiceDestination, nat_destinations};
 
 use super::code::Code;
 use super::observation::{BalancerObservation, RealServerCounters};
 use super::report::{Finding, MAX_LISTED, ServerFinding};
 use super::virtual_servers::{backends, name_of};
-use crate::balancer::{Selector, ServiceDestination, nat_destinations};
 
 /// Number of connections without any reply that counts as a fault. The replies to fewer may still be on their way.
 const MIN_CONNECTIONS: u64 = 3;

@@ -1,8 +1,9 @@
 //! The verdict, causes and findings that only the running daemon can provide.
 
+use vrrpd_proto::health::{self, relations};
+
 use super::code::{Code, Severity};
 use super::report::{Availability, CauseAndRemedy, Finding, InstanceReport, MAX_LISTED};
-use crate::health::{self, relations};
 
 const RESTORE_STANDBY: &str = "Start or repair the other node, or end its maintenance. `vrrpd nodes` shows its state and any differences.";
 const REPAIR_MASTER: &str =

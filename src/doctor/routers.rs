@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use vrrpd_model::units::Vrid;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::Observation;
 use super::report::{CarpHost, Finding, Router, bounded};
 use super::target::Target;
 use super::traffic::{Traffic, is_on_link};
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// Maximum number of routers in a report: every VRID of both families on one link.
 const MAX_ROUTERS: usize = 512;

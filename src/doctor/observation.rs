@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
+use vrrpd_proto::balancer::ServiceDestination;
 
 use super::adverts::{AdvertLog, FlowKey};
 use super::daemon::DaemonView;
 use super::firewalld::Firewalld;
 use super::plan::{Endpoint, Peer, RouteQuery, VipProbe};
-use crate::balancer::ServiceDestination;
 
 /// The name of the nftables table that firewalld manages.
 pub(super) const FIREWALLD_TABLE: &str = "firewalld";

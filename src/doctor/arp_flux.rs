@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::{Interfaces, Link, StackingKind};
 
 use super::code::Code;
 use super::observation::{Hook, Observation, TableFamily};
@@ -13,8 +15,6 @@ use super::plan::VipProbe;
 use super::report::{Finding, InstanceReport, MAX_LISTED};
 use super::shell::{SAVE_SYSCTL, Shell, interface_setting};
 use super::target::Target;
-use crate::packet::format_addresses;
-use crate::track::{Interfaces, Link, StackingKind};
 
 /// The inputs for the findings about the interfaces that answer for one instance's VIPs.
 pub(super) struct ArpFlux<'a> {

@@ -1,5 +1,7 @@
 //! The stable codes of `vrrpd doctor`, each with its severity and explanation.
 
+use vrrpd_proto::health;
+
 use super::definition::Definition;
 use super::difference::Difference;
 
@@ -300,7 +302,7 @@ impl Code {
                 explanation: "The kernel deletes the routes of an interface that is set down, and does not restore them. \
                               The node still holds its VIPs, but cannot answer clients behind a router. The severity is \
                               that of the daemon's problem `default_route_lost`.",
-                remedy: crate::health::Code::DefaultRouteLost.remedy(),
+                remedy: health::Code::DefaultRouteLost.remedy(),
             },
             Self::NoReplies => Definition {
                 name: "no-replies",
@@ -371,7 +373,7 @@ impl Code {
                 title: "an instance has lost all its VIPs to invalid lines",
                 explanation: "Every line that lists a VIP of the instance is invalid, for example because of a typo or a \
                               label of more than 15 characters. The instance can win the election, but adds no address.",
-                remedy: crate::health::Code::ConfigError.remedy(),
+                remedy: health::Code::ConfigError.remedy(),
             },
             Self::NotServed => Definition {
                 name: "not-served",
@@ -385,7 +387,7 @@ impl Code {
                 title: "the running daemon cannot set a sysctl",
                 explanation: "A VMAC or ipvlan needs the sysctl. A master may work without it, and then drop adverts as a \
                               backup. The severity is that of the daemon's problem `sysctl_failed`.",
-                remedy: crate::health::Code::SysctlFailed.remedy(),
+                remedy: health::Code::SysctlFailed.remedy(),
             },
         }
     }

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use vrrpd_model::config::{Authentication, HmacMode, Transport};
+use vrrpd_proto::track::Interfaces;
 
 use super::adverts::FlowKey;
 use super::code::Code;
@@ -10,7 +11,6 @@ use super::observation::{Observation, Resolution};
 use super::plan::{Destination, Peer};
 use super::report::{Finding, MAX_LISTED, bounded};
 use super::target::Target;
-use crate::track::Interfaces;
 
 /// The entries of `unicast_peer`, without this host's own addresses. A multicast instance has none.
 pub(super) struct Peers<'a> {

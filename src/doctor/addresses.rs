@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use vrrpd_model::units::{IfIndex, MacAddr};
+use vrrpd_proto::health;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::{Interfaces, StackingKind};
 
 use super::code::Code;
 use super::observation::{Observation, ProbeRound};
@@ -13,9 +16,6 @@ use super::report::{Finding, MAX_LISTED, bounded};
 use super::shell::{Shell, interface_setting};
 use super::target::Target;
 use super::traffic::{Role, Traffic};
-use crate::health;
-use crate::packet::format_addresses;
-use crate::track::{Interfaces, StackingKind};
 
 /// What is known about VIPs regardless of the instance.
 pub(super) struct VipContext {

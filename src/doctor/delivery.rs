@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 
 use vrrpd_model::units::IfIndex;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::adverts::FlowKey;
 use super::code::{Code, Severity};
@@ -13,8 +15,6 @@ use super::report::{Finding, bounded};
 use super::shell::{SAVE_SYSCTL, Shell, interface_setting};
 use super::target::Target;
 use super::traffic::{FlowRef, Role, Traffic};
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// The inputs for the findings about one instance's adverts.
 pub(super) struct Delivery<'a> {

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Model, OwnInterface, OwnKind, Transport, VrrpInstance};
 use vrrpd_model::units::{Family, IfIndex, IfName};
+use vrrpd_proto::health;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::addresses::{Addresses, VipContext};
 use super::arp_flux::ArpFlux;
@@ -30,9 +33,6 @@ use super::{
     conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, vip_prefixes,
     virtual_servers,
 };
-use crate::health;
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// The limits on the default duration of a run.
 const MIN_DURATION: Duration = Duration::from_secs(3);

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::is_link_local;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::{Observation, SelectedRoute};
@@ -15,7 +16,6 @@ use super::plan::RouteQuery;
 use super::report::{Finding, bounded};
 use super::subnets::{OwnAddress, Subnets, intersection, neighbor_in};
 use super::target::Target;
-use crate::track::Interfaces;
 
 /// The inputs for the findings about the routes of one instance's VIPs.
 pub(super) struct SubnetRoutes<'a> {

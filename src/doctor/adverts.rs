@@ -5,9 +5,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Vrid, WirePriority};
-
-use crate::packet::Datagram;
-use crate::packet::vrrp::{is_carp, is_garbled, is_incomplete, peek, stated_interval, vrid};
+use vrrpd_proto::packet::Datagram;
+use vrrpd_proto::packet::vrrp::{is_carp, is_garbled, is_incomplete, peek, stated_interval, vrid};
 
 /// Maximum number of flows in a log: 255 VRIDs in both families on 32 links.
 const MAX_FLOWS: usize = 16_384;

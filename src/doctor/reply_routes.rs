@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{Family, IfIndex, is_link_local};
+use vrrpd_proto::track::{Interfaces, Link};
 
 use super::code::Code;
 use super::observation::{Observation, SelectedRoute};
@@ -14,7 +15,6 @@ use super::plan::{RouteQuery, VipProbe};
 use super::report::Finding;
 use super::subnets::{Subnets, contains, halves, intersection, neighbor_in};
 use super::target::Target;
-use crate::track::{Interfaces, Link};
 
 /// How the names of the bridges of Docker, Podman, CNI plugins, LXC, LXD, Incus and libvirt begin.
 const CONTAINER_BRIDGES: [&str; 7] = ["docker", "podman", "cni", "lxcbr", "lxdbr", "incusbr", "virbr"];

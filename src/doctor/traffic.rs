@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use vrrpd_model::cluster::PriorityRange;
 use vrrpd_model::units::{Family, WirePriority};
+use vrrpd_proto::track::Interfaces;
 
 use super::adverts::{Flow, FlowKey};
 use super::observation::{Observation, TestResult};
 use super::peers::Peers;
 use super::plan::Destination;
 use super::target::{Target, has_vip};
-use crate::track::Interfaces;
 
 pub(super) type FlowRef<'a> = (&'a FlowKey, &'a Flow);
 

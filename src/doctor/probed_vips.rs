@@ -7,6 +7,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, Prefix, Probe, ProbeHost};
 use vrrpd_model::units::{Family, is_link_local};
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::{Check, Observation, SelectedRoute};
@@ -14,7 +15,6 @@ use super::plan::{RouteQuery, VipProbe};
 use super::report::{Finding, InstanceReport, bounded};
 use super::subnets::{Subnets, contains};
 use super::target::Target;
-use crate::track::Interfaces;
 
 /// The inputs for the findings about one instance's probed VIPs.
 pub(super) struct ProbedVips<'a> {

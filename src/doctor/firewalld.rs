@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::{Family, IfName, is_link_local};
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::report::{Finding, MAX_LISTED};
 use super::shell::Shell;
 use super::target::{self, Target};
-use crate::track::Interfaces;
 
 /// The services that the predefined zones allow for the host itself.
 const HOST_SERVICES: [&str; 5] = ["ssh", "mdns", "samba-client", "dhcpv6-client", "cockpit"];

@@ -14,11 +14,11 @@ use vrrpd_model::config::{
 use vrrpd_model::units::{
     AdvertInterval, Centiseconds, Family, IfIndex, IfName, MacAddr, Priority, Vrid, WirePriority,
 };
+use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
+use vrrpd_proto::track::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
 
 use super::firewall::SAVE_RULE;
 use super::*;
-use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
-use crate::track::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
 
 const ETH0: IfIndex = IfIndex::new(2).unwrap();
 const ETH1: IfIndex = IfIndex::new(3).unwrap();
@@ -693,7 +693,7 @@ fn a_full_conntrack_table_replaces_the_advice_about_the_firewall_and_the_service
     );
     host.observation.conntrack = Some(ConntrackUsage { entries: 1000, limit: 1000 });
     host.shell.namespace = Some("blue");
-    let code = crate::health::Code::CheckFailed;
+    let code = vrrpd_proto::health::Code::CheckFailed;
     let cause =
         CauseAndRemedy { message: "Check haproxy fails".to_owned(), remedy: code.remedy().to_owned() };
     let problems = vec![DaemonProblem { code, severity: Severity::Error, cause }];

@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 
 use vrrpd_model::units::IfIndex;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::Observation;
@@ -13,8 +15,6 @@ use super::plan::{RouteQuery, VipProbe};
 use super::report::{Finding, bounded};
 use super::shell::{Shell, interface_setting};
 use super::target::Target;
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// The inputs for the findings about one instance's VIPs on other interfaces.
 pub(super) struct LocalVips<'a> {

@@ -1,11 +1,11 @@
 //! Finds signs that a configuration that several nodes share selects the wrong `@ID` lines on this node.
 
 use vrrpd_model::config::Model;
+use vrrpd_proto::packet::format_addresses;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::report::{Finding, MAX_LISTED, Report};
-use crate::packet::format_addresses;
-use crate::track::Interfaces;
 
 /// The name of this node, and the names that the configuration compares with it.
 pub struct Identity {

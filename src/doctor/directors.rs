@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::{Forwarding, Service, VirtualServer};
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::observation::Observation;
@@ -15,7 +16,6 @@ use super::report::{Finding, InstanceReport};
 use super::shell::{SAVE_SYSCTL, Shell};
 use super::target::Target;
 use super::traffic::Traffic;
-use crate::track::Interfaces;
 
 /// With these schedulers, both nodes choose the same real server for a connection.
 const DETERMINISTIC_SCHEDULERS: [&str; 4] = ["sh", "mh", "dh", "fo"];

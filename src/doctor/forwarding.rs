@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::virtual_server::{Forwarding, VirtualServer};
 use vrrpd_model::units::Family;
+use vrrpd_proto::track::Interfaces;
 
 use super::code::Code;
 use super::report::{Finding, ServerFinding};
 use super::shell::{SAVE_SYSCTL, Shell};
 use super::virtual_servers::{backends, name_of};
-use crate::track::Interfaces;
 
 /// Returns the virtual servers whose replies this host must forward in `family`.
 pub(super) fn nat_servers<'a>(

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Authentication, OwnInterface, OwnKind, Transport, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_proto::track::{Interfaces, Link, StackingKind};
 
 use super::plan::{Destination, Endpoint, VipProbe};
-use crate::track::{Interfaces, Link, StackingKind};
 
 /// Number of generated names under which an existing ipvlan is searched.
 const IPVLAN_NAMES: usize = 8;
