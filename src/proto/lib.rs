@@ -10,7 +10,6 @@ pub mod engine;
 pub mod health;
 pub mod notify;
 pub mod packet;
-pub mod plan;
 pub mod takeover;
 pub mod track;
 pub mod vrrp;

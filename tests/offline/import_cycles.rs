@@ -9,12 +9,13 @@ use std::path::Path;
 use syn::visit::{self, Visit};
 use syn::{Attribute, Ident, ItemMod, ItemUse, UseTree, Visibility};
 
-const CRATES: [&str; 9] = [
+const CRATES: [&str; 10] = [
     "src",
     "src/model",
     "src/host",
     "src/config",
     "src/proto",
+    "src/plan",
     "src/doctor",
     "src/sys",
     "src/control",

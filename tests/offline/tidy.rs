@@ -13,7 +13,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The crates that only compute, so that tests can run them without a host.
-const CRATES_WITHOUT_IO: &[&str] = &["src/proto", "src/doctor"];
+const CRATES_WITHOUT_IO: &[&str] = &["src/proto", "src/plan", "src/doctor"];
 
 /// A longer file has more than one job. Split its type; do not compress its code.
 const MAX_LINES: usize = 1300;

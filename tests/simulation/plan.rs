@@ -1,6 +1,6 @@
 //! The plans for edits that the simulations with random edits do not make.
 
-use vrrpd_proto::plan::{Facts, Peers, Plan, changed_probes, plan};
+use vrrpd_plan::{Facts, Peers, Plan, changed_probes, plan};
 use vrrpd_proto::vrrp::State;
 
 use crate::balance::harness;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
-use vrrpd_proto::plan::Plan;
+use vrrpd_plan::Plan;
 
 use super::codes::ErrorCode;
 use super::states::MoveState;

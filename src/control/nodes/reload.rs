@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, NodeSettings};
-use vrrpd_proto::plan::{ClusterFacts, NewLint, Peers, PreemptingBackup};
+use vrrpd_plan::{ClusterFacts, NewLint, Peers, PreemptingBackup};
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, Node, NodeSettings};
 use vrrpd_model::text::visible_within;
-use vrrpd_proto::plan::{ClusterFacts, Partner, Rival};
+use vrrpd_plan::{ClusterFacts, Partner, Rival};
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
+use vrrpd_plan::{Facts, Peers, Plan, plan};
 use vrrpd_proto::health::Failure;
-use vrrpd_proto::plan::{Facts, Peers, Plan, plan};
 use vrrpd_proto::track::FailureKind;
 
 use super::report::ServiceReport;

@@ -5,7 +5,7 @@ use serde::Serialize;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
-use vrrpd_proto::plan::Plan;
+use vrrpd_plan::Plan;
 
 use super::http::{self, MALFORMED, MAX_HEADERS, REQUEST_TIMEOUT, Response, TIMED_OUT};
 use crate::api::{ControlCommand, ErrorBody, ErrorCode, Outcome, RefusalReason, Report};

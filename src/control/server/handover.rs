@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use vrrpd_proto::plan::ClusterFacts;
+use vrrpd_plan::ClusterFacts;
 
 use crate::nodes::{InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
 use crate::service::ControlService;

@@ -8,8 +8,8 @@ use vrrpd_config::lint::{self, failover};
 use vrrpd_config::{ConfigDiagnostic, Consequence, Reading, ScriptKind, digest};
 use vrrpd_model::text::visible;
 use vrrpd_model::units::Instant;
+use vrrpd_plan::NewLint;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_proto::plan::NewLint;
 
 use crate::cli::AllowComments;
 

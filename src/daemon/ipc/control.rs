@@ -10,10 +10,10 @@ use vrrpd_control::{
     ServerHistory, StatusBatch,
 };
 use vrrpd_model::units::Instant;
+use vrrpd_plan::ClusterFacts;
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
-use vrrpd_proto::plan::ClusterFacts;
 use vrrpd_proto::vrrp::RejectedAdvert;
 
 use crate::daemon::process::packed::Packed;

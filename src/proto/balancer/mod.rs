@@ -43,14 +43,12 @@ pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry, Traffic,
     TrafficCounters,
 };
-pub(crate) use names::title;
-pub use names::titles;
+pub use names::{title, titles};
 pub use notified::{Notified, NotifiedServer, NotifiedUpdate};
 pub use notify_queue::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use probe::{CheckId, Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
 pub use server_override::{OverrideKind, RealServerOverride};
-pub(crate) use successors::Successors;
-pub use successors::renamed_overrides;
+pub use successors::{Successors, renamed_overrides};
 pub use table::Outage;

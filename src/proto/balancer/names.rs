@@ -42,7 +42,7 @@ pub(super) fn title_of_virtual_server(key: &Key) -> String {
 }
 
 /// The display name of one virtual server, without its position among those that share a group.
-pub(crate) fn title(server: &VirtualServer) -> String {
+pub fn title(server: &VirtualServer) -> String {
     title_of_virtual_server(&Groups::default().key(server))
 }
 

@@ -10,15 +10,15 @@ use super::plan::entries;
 use super::{RealServerOverride, titles};
 
 /// The virtual servers of a new configuration, each with its addresses and firewall marks.
-pub(crate) struct Successors<'m>(Vec<(&'m VirtualServer, Vec<GroupEntry>)>);
+pub struct Successors<'m>(Vec<(&'m VirtualServer, Vec<GroupEntry>)>);
 
 impl<'m> Successors<'m> {
-    pub(crate) fn new(model: &'m Model) -> Self {
+    pub fn new(model: &'m Model) -> Self {
         Self(model.virtual_servers.iter().map(|server| (server, entries(model, server))).collect())
     }
 
     /// Returns the virtual server that gets all traffic of `server`, which belongs to `old`.
-    pub(crate) fn complete(&self, old: &Model, server: &VirtualServer) -> Option<&'m VirtualServer> {
+    pub fn complete(&self, old: &Model, server: &VirtualServer) -> Option<&'m VirtualServer> {
         let before = entries(old, server);
         let found = self.0.iter().find(|(next, after)| {
             is_same_kind(server, next)

@@ -20,9 +20,9 @@ use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
 use vrrpd_model::units::Instant;
+use vrrpd_plan::ClusterFacts;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
-use vrrpd_proto::plan::ClusterFacts;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{kernel, os};
 

@@ -1,7 +1,7 @@
 //! The `vrrpd reload` commands that wait for the result of a reload.
 
 use vrrpd_control::Outcome;
-use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
+use vrrpd_plan::{Plan, PlanRejection, RejectionCode};
 
 use crate::daemon::supervisor::reload_policy::ReloadPolicy;
 
@@ -97,7 +97,7 @@ impl Clients {
 
 #[cfg(test)]
 mod tests {
-    use vrrpd_proto::plan::{Impact, ImpactKind};
+    use vrrpd_plan::{Impact, ImpactKind};
 
     use super::*;
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use vrrpd_config::lint::{self, Finding, failover};
 use vrrpd_model::config::{Model, VirtualAddress};
 use vrrpd_model::text::visible;
-use vrrpd_proto::plan::NewLint;
+use vrrpd_plan::NewLint;
 
 use crate::cli::invalid_patterns;
 use crate::daemon::ipc::vrrp::{PackedServer, StoredConfig};

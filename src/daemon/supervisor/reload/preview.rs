@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 
 use vrrpd_control::Outcome;
-use vrrpd_proto::plan::Plan;
+use vrrpd_plan::Plan;
 
 use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};

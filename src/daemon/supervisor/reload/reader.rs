@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::process::Child;
 use tokio::time::{Instant, timeout, timeout_at};
 use vrrpd_host::resources::shortage;
-use vrrpd_proto::plan::{Plan, RejectionCode};
+use vrrpd_plan::{Plan, RejectionCode};
 
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::subprocess::role::Role;

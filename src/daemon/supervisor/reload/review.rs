@@ -10,7 +10,7 @@ use vrrpd_control::moves::POLL_TIMEOUT;
 use vrrpd_control::nodes::ReloadQuery;
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{Model, VrrpTakeover};
-use vrrpd_proto::plan::{self, ClusterFacts, Facts, NewLint, Plan, ProbeResults};
+use vrrpd_plan::{ClusterFacts, Facts, NewLint, Plan, ProbeResults};
 use vrrpd_proto::takeover::services::Condition;
 
 use super::lints;
@@ -88,7 +88,7 @@ impl Review {
     pub(super) fn observing(running: &mut Running<'_>, next: &LoadedConfig) -> Self {
         let [old, new] = running.config.unpack_with(&next.model, &next.servers);
         let lints = lints::added(running.config, next, &old, &new);
-        let checks = plan::changed_probes(&old, &new);
+        let checks = vrrpd_plan::changed_probes(&old, &new);
         let answer = (!old.global.nodes.is_empty() && old != new).then(|| {
             let servers = ServerSettings::of_each(next.servers.iter().map(|one| one.server.unpack()), &new);
             let settings =
@@ -138,7 +138,7 @@ impl Review {
         let active = old.takeovers.iter().filter(|takeover| may_run_services(takeover, &records));
         facts.active_takeovers = active.map(|takeover| takeover.name.clone()).collect();
 
-        let mut plan = plan::plan(&old, &new, &facts);
+        let mut plan = vrrpd_plan::plan(&old, &new, &facts);
         if policy == ReloadPolicy::RejectWarnings {
             plan.deny_warnings();
         }

@@ -9,8 +9,8 @@ use vrrpd_control::Outcome;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, Instant};
+use vrrpd_plan::PlanRejection;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_proto::plan;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::FifoFiles;
 
@@ -206,7 +206,7 @@ impl Reload {
         &mut self,
         (review, config): (Review, LoadedConfig),
         running: &Running<'_>,
-    ) -> Result<(), plan::PlanRejection> {
+    ) -> Result<(), PlanRejection> {
         let plan = review.into_plan(running, self.policy);
         let result = plan.rejection.clone().map_or(Ok(()), Err);
         if result.is_ok() {

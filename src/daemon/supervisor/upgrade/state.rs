@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use tokio::task::{JoinError, JoinHandle};
 use tracing::error;
 use vrrpd_control::Outcome;
-use vrrpd_proto::plan::{Plan, PlanRejection, RejectionCode};
+use vrrpd_plan::{Plan, PlanRejection, RejectionCode};
 
 use super::handover::{UpgradeHandover, VERSION};
 use super::inherited::InheritedState;

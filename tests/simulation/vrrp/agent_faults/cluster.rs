@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Model, Prefix};
 use vrrpd_model::units::{IfName, Instant};
+use vrrpd_plan::Plan;
 use vrrpd_proto::engine::{OperatorAction as Command, OperatorCommand};
-use vrrpd_proto::plan::Plan;
 use vrrpd_proto::vrrp::{AdminState, State};
 use vrrpd_simulate::lan::{AgentBehavior, HostState, Interface, Lan, Machine};
 

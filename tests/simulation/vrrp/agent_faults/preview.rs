@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, VrrpInstance};
-use vrrpd_proto::plan::{Facts, ImpactKind, Plan, plan};
+use vrrpd_plan::{Facts, ImpactKind, Plan, plan};
 use vrrpd_proto::takeover::services::{Condition, Task};
 use vrrpd_proto::vrrp::AdminState;
 use vrrpd_simulate::lan::{Host, Step};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 use vrrpd_model::config::VrrpScript;
-use vrrpd_proto::plan::ProbeResults;
+use vrrpd_plan::ProbeResults;
 use vrrpd_sys::checker::Closing;
 
 use super::{CheckClient, ClientFailures, ClientSettings, ProcessSettings};

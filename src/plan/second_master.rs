@@ -4,13 +4,13 @@ use std::net::IpAddr;
 
 use vrrpd_model::config::{Authentication, HmacMode, Transport, VrrpInstance};
 use vrrpd_model::units::Family;
+use vrrpd_proto::vrrp::State;
 
 use super::edit::Edit;
 use super::facts::{Facts, Partner, Rival};
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan, PlanRejection, RejectionCode};
 use super::risks::has_strict_lease;
-use crate::vrrp::State;
 
 /// Reports and returns the instances that would be a second master.
 pub(super) fn add<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<Pair<&'a VrrpInstance>> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use vrrpd_model::config::{VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_proto::vrrp::State;
 
 use super::changes;
 use super::edit::{Edit, keeps_own_interface};
@@ -10,7 +11,6 @@ use super::facts::Facts;
 use super::pair::Pair;
 use super::report::ImpactKind::{InstanceRestart, Interruption, ServiceRestart, ServiceStop};
 use super::report::{Change, ChangeAction, Plan};
-use crate::vrrp::State;
 
 pub(super) fn add(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
     for pair in edit.edited_instances() {

@@ -2,12 +2,12 @@
 //! service twice or get this node fenced, the reload needs `--force`.
 
 use vrrpd_model::config::{StoreLoss, Transport, VrrpInstance, VrrpTakeover};
+use vrrpd_proto::vrrp::State;
 
 use super::edit::Edit;
 use super::facts::Facts;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan, PlanRejection, RejectionCode};
-use crate::vrrp::State;
 
 pub(super) fn add(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
     for pair in &edit.instances {

@@ -1,6 +1,7 @@
 //! The plan of a reload: what it changes, what clients would notice, and whether it must be rejected.
 //!
 //! `vrrpd reload --dry-run` prints the plan, and a reload is applied only if the same plan has no rejection.
+//! This crate does no I/O.
 
 mod changes;
 mod edit;

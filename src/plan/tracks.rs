@@ -2,10 +2,10 @@
 
 use vrrpd_model::config::{BfdInstance, Test, TrackProcess, Transport, VrrpInstance};
 use vrrpd_model::units::{IfName, Weight};
+use vrrpd_proto::health::Failure;
 
 use super::edit::{Edit, Indexed};
 use super::facts::ProbeResults;
-use crate::health::Failure;
 
 /// The effect of an edit on one instance. Only changed probes are tried, so the effect of other objects is a range.
 #[derive(Debug, Default)]

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use vrrpd_model::config::{Preemption, VrrpInstance};
+use vrrpd_proto::health::Failure;
+use vrrpd_proto::vrrp::State;
 
 use super::edit::Edit;
 use super::facts::{Facts, Peers};
 use super::report::{ImpactKind, Plan, PlanRejection, RejectionCode};
 use super::tracks::Estimate;
-use crate::health::Failure;
-use crate::vrrp::State;
 
 /// An instance of the new configuration.
 struct Member<'a> {

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::config::{Model, VirtualServer};
+use vrrpd_proto::balancer::{Successors, title};
 
 use super::keywords;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan};
-use crate::balancer::{Successors, title};
 
 pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
     add_groups(models, plan);

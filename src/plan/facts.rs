@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-
-use crate::health::Failure;
-use crate::vrrp::State;
+use vrrpd_proto::health::Failure;
+use vrrpd_proto::vrrp::State;
 
 /// The result of each check in [`changed_probes`](super::changed_probes) that could be tried. An error has no secret.
 pub type ProbeResults = BTreeMap<String, Result<(), String>>;
