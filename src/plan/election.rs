@@ -169,7 +169,7 @@ impl Member<'_> {
             None => Some(falls()),
             Some(peers) => {
                 let rival = peers.preempting.iter().max_by_key(|backup| backup.priority)?;
-                (i32::from(rival.priority) >= i32::from(peers.own_priority) + min)
+                (i64::from(rival.priority) >= i64::from(peers.own_priority) + min)
                     .then(|| format!("{}, and {} has {}", falls(), rival.node, rival.priority))
             }
         }
@@ -181,7 +181,7 @@ impl Member<'_> {
         let outranks = |peers: &Peers| {
             peers
                 .master_priority
-                .is_none_or(|master| i32::from(peers.own_priority) + max >= i32::from(master))
+                .is_none_or(|master| i64::from(peers.own_priority) + max >= i64::from(master))
         };
         let old = self
             .old

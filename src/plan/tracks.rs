@@ -2,6 +2,7 @@
 
 use vrrpd_model::config::{BfdInstance, Test, TrackProcess, Transport, VrrpInstance};
 use vrrpd_model::units::{IfName, Weight};
+use vrrpd_model::weights::{Adjustment, Effect, FileAssumption, effect_of_check};
 use vrrpd_proto::health::Failure;
 
 use super::edit::{Edit, Indexed};
@@ -11,8 +12,8 @@ use super::facts::ProbeResults;
 #[derive(Debug, Default)]
 pub(super) struct Estimate {
     /// The lowest and the highest possible change of the effective priority.
-    pub(super) min: i32,
-    pub(super) max: i32,
+    pub(super) min: i64,
+    pub(super) max: i64,
     /// A check whose probe result puts the instance into FAULT.
     pub(super) fault: Option<Failure>,
     /// The objects that have not been tried, and could put the instance into FAULT.
@@ -26,8 +27,7 @@ pub(super) struct Estimate {
 struct Track<'a> {
     name: &'a str,
     object: Object<'a>,
-    /// 0 if the object causes a FAULT.
-    weight: i32,
+    weight: Weight,
     reverse: bool,
 }
 
@@ -48,37 +48,52 @@ impl Estimate {
         new: &'a VrrpInstance,
         probes: &ProbeResults,
     ) -> Self {
-        let (before, after) =
-            (old.map(|old| tracks(&edit.old, old)).unwrap_or_default(), tracks(&edit.new, new));
-        let base = old.map_or(0, |old| i32::from(new.priority.get()) - i32::from(old.priority.get()));
+        let before = old.map(|old| tracks(&edit.old, old)).unwrap_or_default();
+        let after = tracks(&edit.new, new);
+        let base = old.map_or(0, |old| i64::from(new.priority.get()) - i64::from(old.priority.get()));
         let mut estimate = Self { min: base, max: base, ..Self::default() };
+
         for removed in before.iter().filter(|one| !one.is_kept(&after, edit)) {
-            let (min, max) = removed.adjustment(None);
-            estimate.min -= max;
-            estimate.max -= min;
-            estimate.may_recover |= removed.can_fault();
+            estimate.remove(removed);
         }
         for added in after.iter().filter(|one| !one.is_kept(&before, edit)) {
-            let is_up = probes
-                .get(added.name)
-                .filter(|_| matches!(added.object, Object::Check(_)))
-                .map(Result::is_ok);
-            let (min, max) = added.adjustment(is_up);
-            estimate.min += min;
-            estimate.max += max;
-            match is_up {
-                Some(is_up) if added.can_fault() && is_up == added.reverse => {
-                    estimate.fault = Some(added.failure())
-                }
-                None if added.can_fault() => estimate.untried.push(added.failure()),
-                _ => {}
+            match added.probed_effect(probes) {
+                Some(effect) => estimate.add_probed(added, effect),
+                None => estimate.add_untried(added),
             }
         }
+
         if old.is_some_and(|old| advert_path(old) != advert_path(new)) {
             estimate.untried.push(Failure::Other("the path of its adverts".to_owned()));
             estimate.may_recover = true;
         }
         estimate
+    }
+
+    fn remove(&mut self, track: &Track<'_>) {
+        let adjustment = track.adjustment();
+        self.min -= adjustment.max();
+        self.max -= adjustment.min();
+        self.may_recover |= track.can_fault();
+    }
+
+    fn add_probed(&mut self, track: &Track<'_>, effect: Effect) {
+        match effect {
+            Effect::Fault => self.fault = Some(track.failure()),
+            Effect::Adds(amount) => {
+                self.min += amount;
+                self.max += amount;
+            }
+        }
+    }
+
+    fn add_untried(&mut self, track: &Track<'_>) {
+        let adjustment = track.adjustment();
+        self.min += adjustment.min();
+        self.max += adjustment.max();
+        if track.can_fault() {
+            self.untried.push(track.failure());
+        }
     }
 }
 
@@ -121,7 +136,7 @@ fn tracks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> Vec<Track<'a>
         tracks.push(Track::new(tracked.name.as_str(), Object::Interface, tracked.weight, tracked.reverse));
     }
     for name in implicitly_tracked_interfaces(instance) {
-        tracks.push(Track { name: name.as_str(), object: Object::Interface, weight: 0, reverse: false });
+        tracks.push(Track::new(name.as_str(), Object::Interface, Weight::FAULT, false));
     }
 
     for tracked in &instance.track_files {
@@ -149,7 +164,7 @@ fn implicitly_tracked_interfaces(instance: &VrrpInstance) -> impl Iterator<Item 
 
 impl<'a> Track<'a> {
     fn new(name: &'a str, object: Object<'a>, weight: Weight, reverse: bool) -> Self {
-        Self { name, object, weight: weight.get().into(), reverse }
+        Self { name, object, weight, reverse }
     }
 
     /// Whether the `others`, from the other configuration, include this object with the same result.
@@ -159,19 +174,23 @@ impl<'a> Track<'a> {
     }
 
     fn can_fault(&self) -> bool {
-        self.weight == 0 || matches!(self.object, Object::File(_))
+        self.weight.is_fault() || matches!(self.object, Object::File(_))
     }
 
-    /// Returns the lowest and the highest amount that the object adds to the priority.
-    fn adjustment(&self, is_up: Option<bool>) -> (i32, i32) {
-        let amount = if self.reverse { -self.weight } else { self.weight };
-        match is_up {
-            // The weight of a file is multiplied by its content.
-            _ if self.weight != 0 && matches!(self.object, Object::File(_)) => (-254, 254),
-            Some(is_up) if is_up == (self.weight > 0) => (amount, amount),
-            Some(_) => (0, 0),
-            None => (amount.min(0), amount.max(0)),
+    /// Returns the amounts that the object can add to the priority.
+    fn adjustment(&self) -> Adjustment {
+        if matches!(self.object, Object::File(_)) {
+            Adjustment::of_file(self.weight, self.reverse, FileAssumption::AnyNumber)
+        } else {
+            Adjustment::of_check(self.weight, self.reverse)
         }
+    }
+
+    /// Returns the effect of a check whose probe has been tried.
+    fn probed_effect(&self, probes: &ProbeResults) -> Option<Effect> {
+        let Object::Check(_) = self.object else { return None };
+        let result = probes.get(self.name)?;
+        Some(effect_of_check(result.is_ok(), self.weight, self.reverse))
     }
 
     /// Returns how a node reports that this object is failing.

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::config::VrrpInstance;
-use crate::units::{Priority, Weight};
+use crate::units::Priority;
+use crate::weights::{Adjustment, FileAssumption};
 
 /// The range of effective priorities that an instance's weights allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,26 +25,14 @@ pub struct PriorityRange {
 impl PriorityRange {
     /// Returns the priority range of an instance, or `None` if it has no weights.
     pub fn of(instance: &VrrpInstance) -> Option<Self> {
-        let mut sums = WeightSums::default();
-        for script in &instance.track_scripts {
-            sums.add(script.weight, script.reverse, "track_script");
-        }
-        for interface in &instance.track_interfaces {
-            sums.add(interface.weight, interface.reverse, "track_interface");
-        }
-        for process in &instance.track_processes {
-            sums.add(process.weight, process.reverse, "track_process");
-        }
-        for session in &instance.track_bfds {
-            sums.add(session.weight, session.reverse, "track_bfd");
-        }
+        let keyword = first_weighted_block(instance)?;
+        let adjustment = Adjustment::of_instance(instance, FileAssumption::Ignored);
 
-        let keyword = sums.first_keyword?;
         let priority = i64::from(instance.priority.get());
-        let max = Priority::clamped(priority + sums.positive).get();
-        let passing = Priority::clamped(priority + sums.passing).get();
+        let max = Priority::clamped(priority + adjustment.max()).get();
+        let passing = Priority::clamped(priority + adjustment.passing()).get();
         Some(Self {
-            min: Priority::clamped(priority + sums.negative).get(),
+            min: Priority::clamped(priority + adjustment.min()).get(),
             max,
             passing: (passing != max).then_some(passing),
             keyword: Some(keyword),
@@ -56,33 +45,17 @@ impl PriorityRange {
     }
 }
 
-/// The sums of the weights that lower an instance's priority, and of those that raise it.
-#[derive(Default)]
-struct WeightSums {
-    negative: i64,
-    positive: i64,
-    /// The sum of the changes that apply while every check passes.
-    passing: i64,
-    first_keyword: Option<&'static str>,
-}
-
-impl WeightSums {
-    fn add(&mut self, weight: Weight, reverse: bool, keyword: &'static str) {
-        if weight.is_fault() {
-            return;
-        }
-
-        let weight = i64::from(weight.get());
-        let change = if reverse { -weight } else { weight };
-        if change < 0 {
-            self.negative += change;
-        } else {
-            self.positive += change;
-        }
-        // A positive weight applies while its check passes, and a negative one while it fails.
-        if weight > 0 {
-            self.passing += change;
-        }
-        self.first_keyword.get_or_insert(keyword);
+/// Returns the keyword of the first tracking block that has a weight, apart from `track_file`.
+fn first_weighted_block(instance: &VrrpInstance) -> Option<&'static str> {
+    if instance.track_scripts.iter().any(|script| !script.weight.is_fault()) {
+        Some("track_script")
+    } else if instance.track_interfaces.iter().any(|interface| !interface.weight.is_fault()) {
+        Some("track_interface")
+    } else if instance.track_processes.iter().any(|process| !process.weight.is_fault()) {
+        Some("track_process")
+    } else if instance.track_bfds.iter().any(|session| !session.weight.is_fault()) {
+        Some("track_bfd")
+    } else {
+        None
     }
 }

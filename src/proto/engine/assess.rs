@@ -7,10 +7,11 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{RoleChecks, Route, Rule, Transport, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Priority, Weight, is_link_local};
+use vrrpd_model::weights::{Effect, effect_of_check, effect_of_file};
 
 use super::index::Index;
 use super::tracking::{Tracking, Tracks};
-use crate::track::{Effect, Interfaces, Link, ScriptMonitor, ScriptState, effect_of_file};
+use crate::track::{Interfaces, Link, ScriptMonitor, ScriptState};
 use crate::vrrp::{
     AdminState, Announcement, Fault, HeldResources, InstanceConditions, InterfaceAddress, InterfaceRoute,
     Path, ReleasePath, Routing,
@@ -169,18 +170,6 @@ fn release_path(settings: &VrrpInstance, host: &HostView<'_>) -> Option<ReleaseP
     Some(ReleasePath { interface: Some(open.index) })
 }
 
-/// Returns the effect of a tracked object on an instance. A positive weight applies while the object is
-/// healthy and a negative one while it has failed; `reverse` inverts the sign. With weight 0 the object's
-/// failure is a fault, or its success if `reverse` is set.
-fn effect_of(is_healthy: bool, weight: Weight, reverse: bool) -> Effect {
-    if weight.is_fault() {
-        return if is_healthy == reverse { Effect::Fault } else { Effect::Adds(0) };
-    }
-    let weight = i64::from(weight.get());
-    let applied = if (weight > 0) == is_healthy { weight } else { 0 };
-    Effect::Adds(if reverse { -applied } else { applied })
-}
-
 #[derive(Default)]
 struct Assessment {
     faults: Vec<Fault>,
@@ -195,7 +184,7 @@ impl Assessment {
         if self.counts_withheld && !is_healthy && !reverse && weight.get() > 0 {
             Effect::Adds(-i64::from(weight.get()))
         } else {
-            effect_of(is_healthy, weight, reverse)
+            effect_of_check(is_healthy, weight, reverse)
         }
     }
 

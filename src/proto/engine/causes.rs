@@ -8,12 +8,13 @@ use rustc_hash::FxHashMap;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::{Instant, Weight};
+use vrrpd_model::weights::{Effect, effect_of_file};
 
 use super::assess::{self, HostView};
 use super::commands::CommandInfo;
 use crate::takeover::coordinator::{FailurePenalty, TakeoverEntry};
 use crate::takeover::fence::Fencing;
-use crate::track::{Effect, ScriptMonitor, ScriptState, effect_of_file};
+use crate::track::{ScriptMonitor, ScriptState};
 use crate::vrrp::{Fault, Instance, InstanceId, Reason, State};
 
 /// Limit on the length of a cause, in bytes.

@@ -1,33 +1,4 @@
-//! Converts the number in a tracked file into its effect on an instance (`track_file`).
-
-use vrrpd_model::units::Weight;
-
-/// The current effect of a tracked object on an instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// The tracked object puts the VRRP instance in FAULT.
-    Fault,
-    /// This amount is added to the instance's priority.
-    Adds(i64),
-}
-
-/// A tracked file puts the instance in FAULT if its value times its weight is at or below this.
-const FAULT_AT: i64 = -254;
-/// The largest amount that a tracked file adds to a priority.
-const MAX_ADJUSTMENT: i64 = 253;
-
-/// Returns the effect of a tracked file's `value`: the value times the weight, or with weight 0, FAULT unless
-/// the value is 0. `reverse` inverts either.
-pub fn effect_of_file(value: i32, weight: Weight, reverse: bool) -> Effect {
-    if weight.is_fault() {
-        return if (value != 0) == reverse { Effect::Adds(0) } else { Effect::Fault };
-    }
-    let sense = if reverse { -1 } else { 1 };
-    match i64::from(value) * i64::from(weight.get()) * sense {
-        product if product <= FAULT_AT => Effect::Fault,
-        product => Effect::Adds(product.min(MAX_ADJUSTMENT)),
-    }
-}
+//! Parses the number in a tracked file (`track_file`).
 
 /// Parses a tracked file like `strtol` with base 0: leading white space, a sign, and a `0x` or `0` prefix.
 /// Trailing text is ignored, and no digits mean 0.
@@ -77,32 +48,6 @@ mod tests {
         ];
         for (text, value) in cases {
             assert_eq!(number_in_file(text), value, "{:?}", String::from_utf8_lossy(text));
-        }
-    }
-
-    #[test]
-    fn a_product_is_clipped_above_and_a_fault_below() {
-        use Effect::{Adds, Fault};
-        let cases = [
-            (5, 2, false, Adds(10)),
-            (5, 2, true, Adds(-10)),
-            (0, 1, false, Adds(0)),
-            (300, 1, false, Adds(253)),
-            (-253, 1, false, Adds(-253)),
-            (-254, 1, false, Fault),
-            (127, -2, false, Fault),
-            (127, -2, true, Adds(253)),
-            (i32::MAX, 254, false, Adds(253)),
-            (i32::MIN, 254, false, Fault),
-            (0, 0, false, Adds(0)),
-            (1, 0, false, Fault),
-            (-1, 0, false, Fault),
-            (0, 0, true, Fault),
-            (7, 0, true, Adds(0)),
-        ];
-        for (value, weight, reverse, effect) in cases {
-            let weight = Weight::new(weight).unwrap();
-            assert_eq!(effect_of_file(value, weight, reverse), effect, "{value} {weight:?} {reverse}");
         }
     }
 }

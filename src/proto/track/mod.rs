@@ -18,7 +18,7 @@ pub use client_probe::{
     SkippedLine,
 };
 pub use client_run::{ClientFailure, ClientRun, FailureKind, Flow, FlowProtocol};
-pub use file::{Effect, effect_of_file, number_in_file};
+pub use file::number_in_file;
 pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
 pub use probe_schedule::{ProbeKey, ProbeRun, ProbeSchedule};
