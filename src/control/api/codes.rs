@@ -119,19 +119,39 @@ open_enum! {
 
 open_enum! {
     /// The kind of a conclusion from comparing the nodes.
-    #[allow(missing_docs, reason = "`FindingKind` describes the variants")]
-    ReportedFindingKind {
+    FindingKind {
+        /// A VIP is on several nodes.
         SplitBrain = "split_brain",
+        /// No node holds the VIP.
         NoMaster = "no_master",
+        /// Critical if a check has been failing on the master, and no failover has followed. A warning if something
+        /// else that the master tracks is failing, a failover may still follow, or only backups have a VIP or a virtual
+        /// server.
         MasterFailing = "master_failing",
+        /// Critical if the client probe fails on every node that runs it. A warning if it succeeds on another node.
         ClientProbeFailed = "client_probe_failed",
+        /// The master still advertises, but no longer answers polls.
         MasterUnreachable = "master_unreachable",
+        /// A member of a sync group does not hear the master that the other members hear.
         AdvertsMissing = "adverts_missing",
+        /// No other node could take over from the master.
         NoStandby = "no_standby",
+        /// The running configurations differ in a way that `vrrpd check --cluster` reports.
         ConfigDrift = "config_drift",
+        /// A node does not answer.
         UnknownNode = "unknown_node",
+        /// A switchover to a node would be refused, but a standby is not known to be missing.
         NodeDegraded = "node_degraded",
+        /// A node is in maintenance.
         Maintenance = "maintenance",
+    }
+}
+
+impl FindingKind {
+    /// Returns the problem code that has the same name. `unknown_node` and `node_degraded` have none, because they
+    /// are never listed among this node's problems.
+    pub(crate) fn code(&self) -> Option<Code> {
+        Code::from_name(self.as_str())
     }
 }
 

@@ -5,6 +5,7 @@ mod codes;
 mod command;
 mod common;
 mod drain;
+mod finding;
 mod health;
 mod hiccup;
 mod monitors;
@@ -22,17 +23,18 @@ mod virtual_servers;
 mod wait;
 
 pub use bfd::BfdSession;
-pub use codes::{ConflictKind, ErrorCode, ProblemCode, ReportedFindingKind, ReportedObjectKind};
+pub use codes::{ConflictKind, ErrorCode, FindingKind, ProblemCode, ReportedObjectKind};
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
 pub use drain::Drain;
+pub use finding::ClusterFinding;
 pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem};
 pub use hiccup::Hiccup;
 pub use monitors::{Check, ClientProbe, Monitors, TrackFile, TrackProcess};
 pub use moves::LastMove;
-pub use nodes::{ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
+pub use nodes::{ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
 pub use selector::matches_server_name;
@@ -49,7 +51,6 @@ pub use status::{
 };
 pub(crate) use status::{Unavailable, takeovers};
 pub use verdict::Verdict;
-pub(crate) use vip::VerdictProblem;
 pub use vip::{EndedOutage, VipStatus, VipVerdict};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::codes::ReportedFindingKind;
 use super::common::Timestamp;
+use super::finding::ClusterFinding;
 use super::states::InstanceState;
 use super::verdict::Verdict;
 use super::vip::VipStatus;
@@ -84,19 +84,6 @@ pub struct ClusterInstance {
     pub name: String,
     /// The number of nodes that could take over from the master.
     pub standbys: usize,
-}
-
-/// A conclusion from comparing the nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterFinding {
-    /// The stable name of the finding, such as `no_standby`.
-    pub kind: ReportedFindingKind,
-    /// The severity of the finding, which is never `ok`.
-    pub severity: Verdict,
-    /// What the finding is about: usually the name of an instance or node.
-    pub subject: String,
-    /// A one-sentence description that names the instance and the nodes.
-    pub message: String,
 }
 
 impl ClusterStatus {

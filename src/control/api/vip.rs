@@ -1,9 +1,10 @@
 //! The JSON types for the verdict on the VIPs of an instance.
 
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::health::{Code, Severity};
 
+use super::codes::FindingKind;
 use super::common::Timestamp;
+use super::finding::ClusterFinding;
 use super::states::Verification;
 use super::verdict::Verdict;
 
@@ -38,16 +39,16 @@ pub struct VipStatus {
     /// Whether another node reports that the instance is flapping there.
     #[serde(skip)]
     pub(crate) is_peer_flapping: bool,
-    /// What the verdict adds to this node's list of problems.
+    /// The findings that are listed among this node's problems too. Each has a problem code.
     #[serde(skip)]
-    pub(crate) problems: Vec<VerdictProblem>,
+    pub(crate) problems: Vec<ClusterFinding>,
 }
 
 impl VipStatus {
     /// Whether the verdict shows an outage, or a difference between the nodes that predicts a split brain.
     pub(crate) fn is_alarming(&self) -> bool {
         self.severity == Verdict::Critical
-            || self.problems.iter().any(|problem| problem.code == Code::ConfigDrift)
+            || self.problems.iter().any(|problem| problem.kind == FindingKind::ConfigDrift)
     }
 
     /// Returns what is known about the node `holder`, as in `served by lb1 (verified by lb2)` or `held by lb1`.
@@ -74,16 +75,6 @@ pub struct EndedOutage {
     pub until: Timestamp,
     /// The probe's last error.
     pub error: String,
-}
-
-/// A health problem of an instance that follows from the verdict on its VIPs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct VerdictProblem {
-    pub(crate) code: Code,
-    pub(crate) severity: Severity,
-    pub(crate) cause: String,
-    /// Replaces the usual remedy of `code`.
-    pub(crate) remedy: Option<String>,
 }
 
 /// The verdict on the VIPs of an instance.

@@ -186,8 +186,7 @@ impl<'a> Builder<'a> {
 
     /// Returns whether `finding` is now listed beneath a cause.
     fn add_finding(&mut self, finding: &'a ClusterFinding) -> bool {
-        // A finding that can become a problem has the name of that problem's code.
-        let Some(code) = Code::from_name(finding.kind.as_str()) else { return false };
+        let Some(code) = finding.kind.code() else { return false };
         let Some(cause) = self.find(&finding.subject, |problem| covers(problem, code)) else { return false };
         cause.add_consequence(code, &finding.message)
     }

@@ -5,20 +5,19 @@ use std::collections::HashSet;
 use super::backups::BackupClassifier;
 use super::cluster::Cluster;
 use super::drained_servers;
-use super::finding::Finding;
 use super::router::{Member, VirtualRouter};
 use super::topology::Topology;
 use super::verdict::assess;
 use super::view::NodeView;
-use crate::api::VipStatus;
+use crate::api::{ClusterFinding, VipStatus};
 
 /// The state of a cluster's virtual routers, and what is wrong with them.
 #[derive(Debug)]
 pub struct Assessment {
     /// The verdicts on this node's virtual routers in configuration order, followed by those that only others have.
     pub vips: Vec<VipStatus>,
-    /// The findings, the most serious kind first.
-    pub findings: Vec<Finding>,
+    /// The findings, the most serious first.
+    pub findings: Vec<ClusterFinding>,
     /// The number of standbys for each of `vips`.
     pub(super) standbys: Vec<usize>,
 }
@@ -41,13 +40,13 @@ impl Assessment {
             vips.push(verdict.status);
             standbys.push(verdict.standbys);
             findings.extend(
-                verdict.findings.into_iter().filter(|finding| sentences.insert(finding.text.clone())),
+                verdict.findings.into_iter().filter(|finding| sentences.insert(finding.message.clone())),
             );
         }
 
         findings.extend_from_slice(topology.drift());
         findings.extend(drained_servers::findings(topology.cluster()));
-        findings.sort_by_key(|finding| finding.kind);
+        findings.sort_by_key(ClusterFinding::rank);
         Self { vips, findings, standbys }
     }
 }

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 
-use super::finding::{Finding, FindingKind};
 use super::report::{NodeReport, escape};
 use super::router::{Member, VirtualRouter};
 use super::view::{Contact, NodeView};
-use crate::api::Timestamp;
+use crate::api::{ClusterFinding, FindingKind, Timestamp};
 
 /// How long states must overlap to count as simultaneous. This node's own status may be cached for half as long.
 const MIN_OVERLAP: TimeDelta = TimeDelta::milliseconds(500);
@@ -135,15 +134,12 @@ impl<'a> Cluster<'a> {
         router: &VirtualRouter<'_>,
         nodes: impl IntoIterator<Item = usize>,
         predicate: &str,
-    ) -> Finding {
-        Finding {
-            kind,
-            subject: router.name().to_owned(),
+    ) -> ClusterFinding {
+        let message = format!("{} {predicate}", router.name());
+        ClusterFinding {
             instance: self.local_name(router.members()),
             peer: self.peer(nodes),
-            alerts: false,
-            text: format!("{} {predicate}", router.name()),
-            remedy: None,
+            ..ClusterFinding::new(kind, router.name().to_owned(), message)
         }
     }
 
@@ -206,19 +202,13 @@ impl<'a> Cluster<'a> {
         ))
     }
 
-    pub(super) fn unknown_node_findings(&self) -> Vec<Finding> {
+    pub(super) fn unknown_node_findings(&self) -> Vec<ClusterFinding> {
         let mut findings = Vec::new();
         for (view, label) in self.views.iter().zip(&self.labels) {
             let Contact::Unknown { reason, since, .. } = &view.contact else { continue };
-            findings.push(Finding {
-                kind: FindingKind::UnknownNode,
-                subject: label.clone(),
-                instance: None,
-                peer: Some(view.address),
-                alerts: false,
-                text: format!("{label} is unknown since {}: {reason}", since.local("%Y-%m-%d %H:%M:%S")),
-                remedy: None,
-            });
+            let message = format!("{label} is unknown since {}: {reason}", since.local("%Y-%m-%d %H:%M:%S"));
+            let finding = ClusterFinding::new(FindingKind::UnknownNode, label.clone(), message);
+            findings.push(ClusterFinding { peer: Some(view.address), ..finding });
         }
         findings
     }

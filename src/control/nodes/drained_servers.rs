@@ -3,16 +3,17 @@
 use std::collections::HashSet;
 
 use vrrpd_model::text::name_argument;
+use vrrpd_proto::vrrp::NodeAlert;
 
 use super::cluster::Cluster;
-use super::finding::{Finding, FindingKind};
 use super::report::DrainedServer;
+use crate::api::{ClusterFinding, FindingKind};
 
 /// Limit on the findings. A command prints all of them.
 const MAX_FINDINGS: usize = 20;
 
 /// Returns a finding for each real server that is drained on one node and not on another.
-pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
+pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<ClusterFinding> {
     let mut lists = Vec::new();
     for node in cluster.nodes() {
         if let Some(drained) = cluster.report(node).and_then(|report| report.drained_servers.as_ref()) {
@@ -34,20 +35,24 @@ pub(super) fn findings(cluster: &Cluster<'_>) -> Vec<Finding> {
     findings
 }
 
-fn finding(cluster: &Cluster<'_>, server: &DrainedServer, drained_on: usize, undrained_on: usize) -> Finding {
+fn finding(
+    cluster: &Cluster<'_>,
+    server: &DrainedServer,
+    drained_on: usize,
+    undrained_on: usize,
+) -> ClusterFinding {
     let DrainedServer { virtual_server, real_server } = server;
     let (drained, undrained) = (cluster.label(drained_on), cluster.label(undrained_on));
     let command = format!("vrrpd server {} {}", name_argument(virtual_server), name_argument(real_server));
-    Finding {
-        kind: FindingKind::ConfigDrift,
-        subject: format!("virtual server {virtual_server}"),
-        instance: None,
-        peer: cluster.peer([drained_on, undrained_on]),
-        alerts: true,
-        text: format!(
-            "real server {real_server} of {virtual_server} is drained on {drained} but not on {undrained}, so it gets \
-             new connections while {undrained} is MASTER"
-        ),
+
+    let message = format!(
+        "real server {real_server} of {virtual_server} is drained on {drained} but not on {undrained}, so it gets \
+         new connections while {undrained} is MASTER"
+    );
+    ClusterFinding {
         remedy: Some(format!("Run `{command} drain` on {undrained}, or `{command} ready` on {drained}.")),
+        peer: cluster.peer([drained_on, undrained_on]),
+        alert: Some(NodeAlert::ConfigDrift),
+        ..ClusterFinding::new(FindingKind::ConfigDrift, format!("virtual server {virtual_server}"), message)
     }
 }

@@ -4,12 +4,12 @@ use std::collections::HashSet;
 
 use vrrpd_model::cluster::{Block, Effect, Inconsistency};
 use vrrpd_model::text::visible_within;
-use vrrpd_proto::vrrp::State;
+use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::cluster::Cluster;
-use super::finding::{Finding, FindingKind};
 use super::router::{Incompatibility, Member, VirtualRouter};
 use super::router_table::RouterTable;
+use crate::api::{ClusterFinding, FindingKind};
 
 /// Limit on the description of a difference, which may list any number of addresses.
 pub(super) const MAX_TEXT_LEN: usize = 600;
@@ -21,7 +21,7 @@ pub(super) fn record(
     inconsistencies: &[Inconsistency],
     compared: &[usize],
     table: &mut RouterTable<'_>,
-) -> Vec<Finding> {
+) -> Vec<ClusterFinding> {
     let mut differences = Vec::new();
     let mut behind_nat = HashSet::new();
     for found in inconsistencies {
@@ -51,7 +51,7 @@ pub(super) fn record(
             && let Some(position) = difference.position
             && let Some(other) = difference.other
         {
-            let description = finding.text.clone();
+            let description = finding.message.clone();
             let nodes = [difference.node, other];
             table.router_mut(position).add_incompatibility(Incompatibility { nodes, description });
         }
@@ -65,7 +65,7 @@ pub(super) fn record(
 }
 
 /// Records each backup whose `unicast_peer` lacks its master. The settings show that only with `unicast_src_ip`.
-fn record_missing_peers(cluster: &Cluster<'_>, router: &mut VirtualRouter<'_>) -> Vec<Finding> {
+fn record_missing_peers(cluster: &Cluster<'_>, router: &mut VirtualRouter<'_>) -> Vec<ClusterFinding> {
     let mut findings = Vec::new();
     let backups: Vec<Member<'_>> =
         router.members().filter(|member| member.report.master_not_in_peers).collect();
@@ -82,9 +82,10 @@ fn record_missing_peers(cluster: &Cluster<'_>, router: &mut VirtualRouter<'_>) -
         let [from, to] = nodes.map(|node| cluster.label(node));
         let text =
             format!("differs: {from} sends no adverts to {to}; add {address} to `unicast_peer` on {from}");
-        let finding = cluster.finding(FindingKind::ConfigDrift, router, nodes, &text);
-        router.add_incompatibility(Incompatibility { nodes, description: finding.text.clone() });
-        findings.push(Finding { alerts: finding.instance.is_some(), ..finding });
+        let mut finding = cluster.finding(FindingKind::ConfigDrift, router, nodes, &text);
+        finding.alert = finding.instance.is_some().then_some(NodeAlert::ConfigDrift);
+        router.add_incompatibility(Incompatibility { nodes, description: finding.message.clone() });
+        findings.push(finding);
     }
     findings
 }
@@ -146,7 +147,7 @@ impl<'a> Difference<'a> {
         }
     }
 
-    fn finding(&self, cluster: &Cluster<'_>, router: Option<&VirtualRouter<'_>>) -> Finding {
+    fn finding(&self, cluster: &Cluster<'_>, router: Option<&VirtualRouter<'_>>) -> ClusterFinding {
         let found = self.found;
         let subject = match (found.block, router) {
             (Block::Instance, Some(router)) => router.name().to_owned(),
@@ -159,16 +160,13 @@ impl<'a> Difference<'a> {
 
         let instance = router.and_then(|router| cluster.local_name(router.members()));
         // Each node is compared only with the first, so a difference between two others concerns this node as well.
-        let alerts =
+        let concerns_this_node =
             instance.is_some() || router.is_none() || self.nodes().any(|node| cluster.is_local(node));
-        Finding {
-            kind: FindingKind::ConfigDrift,
-            subject,
+        ClusterFinding {
             instance,
             peer: cluster.peer(self.nodes()),
-            alerts,
-            text,
-            remedy: None,
+            alert: concerns_this_node.then_some(NodeAlert::ConfigDrift),
+            ..ClusterFinding::new(FindingKind::ConfigDrift, subject, text)
         }
     }
 }

@@ -12,7 +12,6 @@ mod drained_servers;
 mod drift;
 mod evidence;
 mod failover_observation;
-mod finding;
 mod forecast;
 mod holder;
 mod missing_servers;
@@ -46,7 +45,6 @@ pub use assessment::Assessment;
 pub(crate) use assessment::local_verdicts;
 pub(crate) use evidence::Evidence;
 pub(crate) use failover_observation::{FailoverObservation, Outage};
-pub use finding::{Finding, FindingKind};
 #[cfg(test)]
 pub(crate) use observation::InstanceObservation;
 pub use observation::UnitObservation;

@@ -4,17 +4,14 @@ use std::collections::HashSet;
 
 use super::assessment::Assessment;
 use super::cluster::Cluster;
-use super::finding::Finding;
 use super::router::VirtualRouter;
 use super::topology::Topology;
 use super::view::{Contact, NodeView};
-use crate::api::{
-    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode,
-};
+use crate::api::{ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode};
 
 /// Limit on the virtual routers that only other nodes have. Their replies could otherwise add hundreds of thousands.
 pub(super) const MAX_FOREIGN_ROUTERS: usize = 1000;
-/// Limit on the findings of one kind, in addition to one for each instance of this node.
+/// Limit on the findings of one kind and severity, in addition to one for each instance of this node.
 const MAX_EXTRA_FINDINGS: usize = 1000;
 
 /// Assesses the nodes and describes the result.
@@ -27,8 +24,8 @@ pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
     let own = all_routers.iter().filter(|router| cluster.local_member(router).is_some()).count();
     let routers = all_routers.get(..own + MAX_FOREIGN_ROUTERS).unwrap_or(all_routers);
     let mut findings = Vec::new();
-    for same_kind in all_findings.chunk_by(|first, next| first.kind == next.kind) {
-        findings.extend(same_kind.iter().take(own + MAX_EXTRA_FINDINGS).map(finding));
+    for same_kind in all_findings.chunk_by(|first, next| first.rank() == next.rank()) {
+        findings.extend(same_kind.iter().take(own + MAX_EXTRA_FINDINGS).cloned());
     }
     let omitted = (all_routers.len() - routers.len()) + (all_findings.len() - findings.len());
 
@@ -51,7 +48,7 @@ pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
         }
     }
 
-    let verdict = findings.iter().map(|finding| finding.severity).max().unwrap_or_default();
+    let verdict = findings.iter().map(|finding| finding.severity.into()).max().unwrap_or_default();
     ClusterStatus { schema: SCHEMA, verdict, vips, nodes, instances, findings, omitted }
 }
 
@@ -92,14 +89,5 @@ fn node(view: &NodeView) -> ClusterNode {
         last_seen,
         unknown,
         instances: Vec::new(),
-    }
-}
-
-fn finding(Finding { kind, subject, text, .. }: &Finding) -> ClusterFinding {
-    ClusterFinding {
-        kind: (*kind).into(),
-        severity: kind.severity().into(),
-        subject: subject.clone(),
-        message: text.clone(),
     }
 }

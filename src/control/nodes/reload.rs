@@ -85,7 +85,7 @@ impl ReloadQuery {
 fn disagreements(topology: &Topology<'_>) -> Vec<String> {
     let mut findings = topology.drift().to_vec();
     findings.extend(topology.cluster().unknown_node_findings());
-    findings.into_iter().map(|finding| finding.text).collect()
+    findings.into_iter().map(|finding| finding.message).collect()
 }
 
 /// Returns the weights that the edit makes too small. Unlike a difference, that does not end when all nodes have the edit.

@@ -1,11 +1,13 @@
 //! Finds the VIPs that are on several nodes.
 
+use vrrpd_proto::vrrp::NodeAlert;
+
 use super::cluster::Cluster;
-use super::finding::{Finding, FindingKind};
 use super::router::{Member, VirtualRouter};
+use crate::api::{ClusterFinding, FindingKind};
 
 /// Returns a finding if the reports show a VIP of `router` on several nodes at the same time.
-pub(super) fn find(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<Finding> {
+pub(super) fn find(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<ClusterFinding> {
     let masters: Vec<Member<'_>> = router.masters().collect();
     let first = *masters.first()?;
     for overlap in router.overlaps() {
@@ -20,7 +22,7 @@ pub(super) fn find(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<
 }
 
 /// Returns a finding if several of `masters` have held the VIPs of `subject` at the same time.
-fn among(cluster: &Cluster<'_>, subject: &str, masters: &[Member<'_>]) -> Option<Finding> {
+fn among(cluster: &Cluster<'_>, subject: &str, masters: &[Member<'_>]) -> Option<ClusterFinding> {
     let mut holders = Vec::new();
     for &master in masters {
         if masters.iter().any(|&other| other.node != master.node && cluster.are_simultaneous([master, other]))
@@ -40,19 +42,16 @@ fn among(cluster: &Cluster<'_>, subject: &str, masters: &[Member<'_>]) -> Option
     }
 
     let instance = cluster.local_name(holders.iter().copied());
-    Some(Finding {
-        kind: FindingKind::SplitBrain,
-        subject: subject.to_owned(),
-        alerts: instance.is_some(),
+    Some(ClusterFinding {
+        alert: instance.is_some().then_some(NodeAlert::SplitBrain),
         instance,
         peer: cluster.peer(holders.iter().map(|holder| holder.node)),
-        text,
-        remedy: None,
+        ..ClusterFinding::new(FindingKind::SplitBrain, subject.to_owned(), text)
     })
 }
 
 /// Returns a finding if a master has seen a VIP on another host, through adverts, ARP or neighbor discovery.
-fn observed_by_master(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<Finding> {
+fn observed_by_master(cluster: &Cluster<'_>, router: &VirtualRouter<'_>) -> Option<ClusterFinding> {
     let master = router.masters().find(|master| master.report.second_holder.is_some())?;
     let other = master.report.second_holder.as_ref()?;
     // The master's conflict outlasts the split brain by seconds, while this node knows that it has stepped down.

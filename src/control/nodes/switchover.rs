@@ -255,7 +255,7 @@ fn refusal(mut lines: Vec<String>, remedy: &str) -> String {
 fn drain_warnings(cluster: &Cluster<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     for finding in drained_servers::findings(cluster) {
-        warnings.push(format!("Warning: {}. {}", finding.text, finding.remedy.unwrap_or_default()));
+        warnings.push(format!("Warning: {}. {}", finding.message, finding.remedy.unwrap_or_default()));
     }
     warnings
 }

@@ -13,7 +13,7 @@ use vrrpd_proto::track::FailureKind;
 
 use super::report::ServiceReport;
 use super::*;
-use crate::api::{ReportedServiceState, Timestamp};
+use crate::api::{FindingKind, ReportedServiceState, Timestamp};
 use crate::test_support::model;
 
 const NOW: u64 = 1000;
@@ -147,15 +147,8 @@ fn cluster(states: &str) -> Vec<NodeView> {
 /// Returns the findings except unknown nodes, with `!` after the kind of those that raise an alert.
 fn findings(views: &[NodeView]) -> Vec<String> {
     let all = Assessment::of(views).findings.into_iter().filter(|one| one.kind != FindingKind::UnknownNode);
-    all.map(|one| {
-        format!(
-            "{}{} {}",
-            crate::api::ReportedFindingKind::from(one.kind),
-            if one.alerts { "!" } else { "" },
-            one.text
-        )
-    })
-    .collect()
+    all.map(|one| format!("{}{} {}", one.kind, if one.alert.is_some() { "!" } else { "" }, one.message))
+        .collect()
 }
 
 #[test]
@@ -232,7 +225,7 @@ fn verdict(views: &[NodeView]) -> crate::api::VipStatus {
 fn problems(vip: &crate::api::VipStatus) -> String {
     vip.problems
         .iter()
-        .map(|one| format!("{} {}", one.severity.as_str(), one.code))
+        .map(|one| format!("{} {}", one.severity.as_str(), one.kind.code().unwrap()))
         .collect::<Vec<_>>()
         .join(", ")
 }

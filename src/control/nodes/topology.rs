@@ -6,11 +6,11 @@ use vrrpd_model::cluster::{Comparison, GroupSettings, Node};
 
 use super::cluster::Cluster;
 use super::drift;
-use super::finding::Finding;
 use super::missing_servers::MissingServers;
 use super::node_config::NodeConfig;
 use super::router::{Member, VirtualRouter};
 use super::router_table::RouterTable;
+use crate::api::ClusterFinding;
 
 /// The virtual routers and configurations of a cluster.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(super) struct Topology<'a> {
     configs: Vec<NodeConfig<'a>>,
     /// The virtual servers that are lost in a move, by the nodes `[from, to]`.
     missing_servers: HashMap<[usize; 2], MissingServers>,
-    drift: Vec<Finding>,
+    drift: Vec<ClusterFinding>,
 }
 
 /// A sync group, or an instance that is in none. Its VIPs move together.
@@ -97,7 +97,7 @@ impl<'a> Topology<'a> {
     }
 
     /// Returns the differences between the running configurations.
-    pub(super) fn drift(&self) -> &[Finding] {
+    pub(super) fn drift(&self) -> &[ClusterFinding] {
         &self.drift
     }
 

@@ -3,13 +3,12 @@
 use std::net::IpAddr;
 
 use vrrpd_model::text::{name_argument, quote};
-use vrrpd_proto::health::{Code, Failure};
+use vrrpd_proto::health::{Code, Failure, Severity};
 use vrrpd_proto::track::FailureKind;
-use vrrpd_proto::vrrp::State;
+use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::backups::{BackupClassifier, ClassifiedBackup};
 use super::cluster::{Cluster, UnavailableNode};
-use super::finding::{Finding, FindingKind};
 use super::holder::{Holder, why_not_master, why_still_master};
 use super::observers::{FailingObserver, Observers, last_outage, probe_remedy};
 use super::obstacle::Obstacle;
@@ -20,14 +19,16 @@ use super::router::{Member, VirtualRouter};
 use super::split_brain;
 use super::topology::Topology;
 use super::unresolved_outage::UnresolvedOutage;
-use crate::api::{ReportedServiceState, Verdict, VerdictProblem, Verification, VipStatus, VipVerdict};
+use crate::api::{
+    ClusterFinding, FindingKind, ReportedServiceState, Verdict, Verification, VipStatus, VipVerdict,
+};
 
 const ADD_TO_GROUP_MASTER: &str = "Add the instance on the node that is MASTER of its sync group. If that node already has it, run `vrrpd doctor`.";
 
 /// The verdict on one virtual router, and its findings.
 pub(super) struct RouterVerdict {
     pub(super) status: VipStatus,
-    pub(super) findings: Vec<Finding>,
+    pub(super) findings: Vec<ClusterFinding>,
     /// The number of nodes that could take over from the master.
     pub(super) standbys: usize,
 }
@@ -39,9 +40,7 @@ pub(super) fn assess<'a>(
 ) -> RouterVerdict {
     let cluster = topology.cluster();
     let mut builder = VerdictBuilder::new(topology, router);
-    if let Some(finding) = split_brain::find(cluster, router) {
-        builder.add(VipVerdict::SplitBrain, finding, Some(Code::SplitBrain.remedy().to_owned()));
-    }
+    builder.check_split_brain();
 
     let holder = Holder::of(router, cluster);
     let master = if let Holder::Node(master) = holder { Some(master) } else { None };
@@ -76,7 +75,7 @@ struct VerdictBuilder<'a> {
     cluster: &'a Cluster<'a>,
     router: &'a VirtualRouter<'a>,
     status: VipStatus,
-    findings: Vec<Finding>,
+    findings: Vec<ClusterFinding>,
 }
 
 impl<'a> VerdictBuilder<'a> {
@@ -99,28 +98,22 @@ impl<'a> VerdictBuilder<'a> {
         Self { topology, cluster: topology.cluster(), router, status, findings: Vec::new() }
     }
 
-    fn add(&mut self, verdict: VipVerdict, finding: Finding, remedy: Option<String>) {
-        let severity = finding.kind.severity().into();
+    /// Adds a finding, which makes `verdict` the verdict unless an earlier finding is as severe.
+    fn add(&mut self, verdict: VipVerdict, finding: ClusterFinding) {
+        let severity = finding.severity.into();
         let decides = severity > self.status.severity;
-        // A failing client probe is always listed, because it is the only evidence of what clients see.
-        if let Some(code) = finding.kind.outage_code()
-            && (decides || code == Code::ClientProbeFailed)
-        {
-            self.add_problem(code, &finding, remedy.clone());
-        }
         if decides {
             self.status.verdict = verdict;
             self.status.severity = severity;
-            self.status.message.clone_from(&finding.text);
-            self.status.remedy = remedy;
+            self.status.message.clone_from(&finding.message);
+            self.status.remedy.clone_from(&finding.remedy);
+        }
+
+        // A failing client probe is always listed, because it is the only evidence of what clients see.
+        if finding.is_outage() && (decides || finding.kind == FindingKind::ClientProbeFailed) {
+            self.status.problems.push(finding.clone());
         }
         self.findings.push(finding);
-    }
-
-    /// Lists a finding among this node's problems too.
-    fn add_problem(&mut self, code: Code, finding: &Finding, remedy: Option<String>) {
-        let (severity, cause) = (finding.kind.severity(), finding.text.clone());
-        self.status.problems.push(VerdictProblem { code, severity, cause, remedy });
     }
 
     /// Sets a verdict that is no alarm, unless a finding has decided it.
@@ -128,6 +121,14 @@ impl<'a> VerdictBuilder<'a> {
         if self.status.severity == Verdict::Ok {
             self.status.verdict = verdict;
             self.status.message = format!("{} {predicate}", self.router.name());
+        }
+    }
+
+    /// Runs before the other checks, so that a split brain always decides the verdict.
+    fn check_split_brain(&mut self) {
+        if let Some(finding) = split_brain::find(self.cluster, self.router) {
+            self.add(VipVerdict::SplitBrain, finding);
+            self.status.remedy = Some(Code::SplitBrain.remedy().to_owned());
         }
     }
 
@@ -143,7 +144,7 @@ impl<'a> VerdictBuilder<'a> {
         if master.is_master() && !master.report.holds_vip {
             let text = format!("is MASTER on {label}, but a VIP or route is missing there");
             let finding = self.finding(FindingKind::NoMaster, [master.node], &text);
-            self.add(VipVerdict::NoMaster, finding, Some(repair_advice(master.report, label)));
+            self.add(VipVerdict::NoMaster, finding.with_remedy(repair_advice(master.report, label)));
         }
 
         // The master may have the VIP under another VRID.
@@ -154,19 +155,15 @@ impl<'a> VerdictBuilder<'a> {
             Obstacle::HealthUnknown(_) => format!("is held by {label}, but {}", obstacle.describe(label)),
             _ => format!("is held by a failing node: {}", obstacle.describe(label)),
         };
+
+        let mut remedy = None;
         let has_failed_stop = |service: &&ServiceReport| service.state == ReportedServiceState::StopFailed;
         if let Some(ServiceReport { name, .. }) = master.report.services.iter().find(has_failed_stop) {
             text += &format!("; no other node can take over, because service {name} failed to stop");
-            let kind = if master.report.service_down {
-                FindingKind::ServiceDown
-            } else {
-                FindingKind::MasterFailing
-            };
-            let advice = format!(
+            remedy = Some(format!(
                 "On {label}, stop the service by hand, and then run `vrrpd service {} cleanup`.",
                 name_argument(name)
-            );
-            self.add(VipVerdict::MasterFailing, self.finding(kind, [master.node], &text), Some(advice));
+            ));
         } else if master.report.service_down {
             let healthy: Vec<_> =
                 backups.iter().filter(|one| one.is_healthy()).map(|one| one.member).collect();
@@ -175,19 +172,13 @@ impl<'a> VerdictBuilder<'a> {
             {
                 text += &format!("; {reason}");
             }
-            let finding = self.finding(FindingKind::ServiceDown, [master.node], &text);
-            self.add(
-                VipVerdict::MasterFailing,
-                finding,
-                Some(self.outage_advice(master.report, label, backups)),
-            );
-        } else {
-            self.add(
-                VipVerdict::MasterFailing,
-                self.finding(FindingKind::MasterFailing, [master.node], &text),
-                None,
-            );
+            remedy = Some(self.outage_advice(master.report, label, backups));
         }
+
+        // Until the failure has lasted, a failover may still follow.
+        let severity = if master.report.service_down { Severity::Critical } else { Severity::Warning };
+        let finding = self.finding(FindingKind::MasterFailing, [master.node], &text);
+        self.add(VipVerdict::MasterFailing, ClusterFinding { severity, remedy, ..finding });
     }
 
     /// Returns the advice for a master whose failure has lasted.
@@ -243,7 +234,7 @@ impl<'a> VerdictBuilder<'a> {
                 let name = argument(master.unwrap_or(member).report);
                 remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");
             }
-            self.add(VipVerdict::MasterFailing, finding, Some(remedy));
+            self.add(VipVerdict::MasterFailing, finding.with_remedy(remedy));
         } else {
             self.check_unresolved_outage(Some(holder), master);
         }
@@ -263,7 +254,7 @@ impl<'a> VerdictBuilder<'a> {
         let finding = self.finding(FindingKind::ClientProbeFailed, [outage.observer.node], &text);
         let remedy = "This ends with the first client probe that succeeds. If it lasts, check the service and the \
                       firewall on the master.";
-        self.add(VipVerdict::MasterFailing, finding, Some(remedy.to_owned()));
+        self.add(VipVerdict::MasterFailing, finding.with_remedy(remedy));
     }
 
     /// Reports a client probe that fails although that of the node `passing` succeeds.
@@ -274,11 +265,11 @@ impl<'a> VerdictBuilder<'a> {
     ) {
         let label = self.cluster.label(member.node);
         let text = format!("answers the client probe from {passing}, but not that from {label}: {error}");
-        let finding = self.finding(FindingKind::ObserverFailing, [member.node], &text);
+        let finding = self.warning(FindingKind::ClientProbeFailed, [member.node], &text);
         if self.cluster.is_local(member.node) {
             let remedy =
                 "Check this node's route to the VIP, and the firewall rules that apply to its address.";
-            self.add_problem(Code::ClientProbeFailed, &finding, Some(remedy.to_owned()));
+            self.status.problems.push(finding.clone().with_remedy(remedy));
         }
         self.findings.push(finding);
     }
@@ -297,8 +288,8 @@ impl<'a> VerdictBuilder<'a> {
             let found = obstacles(self.topology, &[self.router], Some(backup.node), master.node);
             if let Some(omission) = found.into_iter().find(Obstacle::is_omission) {
                 let text = format!("is only partly held by {label}: {}", omission.describe(label));
-                let finding = self.finding(FindingKind::MasterFailing, [master.node], &text);
-                return self.add(VipVerdict::MasterFailing, finding, None);
+                let finding = self.warning(FindingKind::MasterFailing, [master.node], &text);
+                return self.add(VipVerdict::MasterFailing, finding);
             }
         }
     }
@@ -316,9 +307,8 @@ impl<'a> VerdictBuilder<'a> {
             return;
         };
 
-        let code = Code::ConfigDrift;
-        let cause = found.description.clone();
-        self.status.problems.push(VerdictProblem { code, severity: code.severity(), cause, remedy: None });
+        let (subject, message) = (self.router.name().to_owned(), found.description.clone());
+        self.status.problems.push(ClusterFinding::new(FindingKind::ConfigDrift, subject, message));
     }
 
     /// Judges a master that is known only from its adverts, which come from `address`.
@@ -337,13 +327,14 @@ impl<'a> VerdictBuilder<'a> {
         let text = format!("is on no node: {address} is MASTER, but advertises none of its VIPs");
         // A node in maintenance may be the first to have been renumbered.
         if unserved.iter().all(|member| member.report.maintenance) {
-            self.add(VipVerdict::MasterFailing, self.finding(FindingKind::MasterFailing, nodes, &text), None);
+            self.add(VipVerdict::MasterFailing, self.warning(FindingKind::MasterFailing, nodes, &text));
         } else {
             let remedy = format!(
                 "Give all nodes the same `virtual_ipaddress` and reload. If {address} belongs to another cluster, \
                  change the `virtual_router_id` of one cluster instead."
             );
-            self.add(VipVerdict::NoMaster, self.finding(FindingKind::NoMaster, nodes, &text), Some(remedy));
+            let finding = self.finding(FindingKind::NoMaster, nodes, &text);
+            self.add(VipVerdict::NoMaster, finding.with_remedy(remedy));
         }
     }
 
@@ -355,8 +346,9 @@ impl<'a> VerdictBuilder<'a> {
         let text = format!(
             "is held by {address}, which still advertises but no longer answers polls: {description}"
         );
-        let finding = self.finding(FindingKind::MasterUnreachable, [node], &text);
-        self.findings.push(Finding { alerts: finding.instance.is_some(), ..finding });
+        let mut finding = self.finding(FindingKind::MasterUnreachable, [node], &text);
+        finding.alert = finding.instance.is_some().then_some(NodeAlert::MasterUnreachable);
+        self.findings.push(finding);
     }
 
     /// `master` is the instance on the node `holder`, if that gives a report.
@@ -424,12 +416,13 @@ impl<'a> VerdictBuilder<'a> {
         let kind = if is_planned { FindingKind::Maintenance } else { FindingKind::NoStandby };
         let nodes = unavailable.iter().map(|unavailable| unavailable.node);
         let mut finding = self.finding(kind, nodes, &format!("has no standby: {}", reasons.join("; ")));
-        if let Some(master) = master {
-            finding.alerts = !is_planned && finding.instance.is_some() && self.cluster.is_local(master.node);
+        finding.remedy = self.cluster.unknown_node_remedy();
+
+        let is_local_master = master.is_some_and(|master| self.cluster.is_local(master.node));
+        if !is_planned && is_local_master && finding.instance.is_some() {
+            finding.alert = Some(NodeAlert::NoStandby);
         }
-        let remedy = self.cluster.unknown_node_remedy();
-        finding.remedy.clone_from(&remedy);
-        self.add(VipVerdict::NoStandby, finding, remedy);
+        self.add(VipVerdict::NoStandby, finding);
     }
 
     fn unavailable_nodes(&self, backups: &[ClassifiedBackup<'_>]) -> Vec<UnavailableNode> {
@@ -470,7 +463,7 @@ impl<'a> VerdictBuilder<'a> {
 
         let finding =
             self.finding(FindingKind::NoMaster, self.router.members().map(|member| member.node), &text);
-        self.add(VipVerdict::NoMaster, finding, Some(self.no_master_advice(is_certain)));
+        self.add(VipVerdict::NoMaster, finding.with_remedy(self.no_master_advice(is_certain)));
     }
 
     /// Concludes for a sync group member that hears the master only through the other members. A group moves as a whole,
@@ -484,20 +477,20 @@ impl<'a> VerdictBuilder<'a> {
         );
         let finding = self.finding(FindingKind::AdvertsMissing, [member.node], &text);
         if self.cluster.is_local(member.node) {
-            self.add_problem(Code::AdvertsMissing, &finding, None);
+            self.status.problems.push(finding.clone());
         }
-        self.add(VipVerdict::Unknown, finding, Some(Code::AdvertsMissing.remedy().to_owned()));
+        self.add(VipVerdict::Unknown, finding.with_remedy(Code::AdvertsMissing.remedy()));
     }
 
     /// Concludes for a new sync group member that only backups have so far. No client can depend on its VIPs yet.
     fn not_held_yet(&mut self) {
         let text = "is on no node yet, because the MASTER of its sync group does not have the instance";
         let nodes = self.router.members().map(|member| member.node);
+        let finding = self.warning(FindingKind::NoMaster, nodes, text).with_remedy(ADD_TO_GROUP_MASTER);
+        self.status.problems.push(finding.clone());
+
         // As for a new VIP that only backups have, the verdict `no_master` would trigger alert rules.
-        let finding = self.finding(FindingKind::MasterFailing, nodes, text);
-        let remedy = Some(ADD_TO_GROUP_MASTER.to_owned());
-        self.add_problem(Code::NoMaster, &finding, remedy.clone());
-        self.add(VipVerdict::MasterFailing, finding, remedy);
+        self.add(VipVerdict::MasterFailing, ClusterFinding { kind: FindingKind::MasterFailing, ..finding });
     }
 
     fn no_master_advice(&self, is_certain: bool) -> String {
@@ -545,8 +538,23 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
-    fn finding(&self, kind: FindingKind, nodes: impl IntoIterator<Item = usize>, predicate: &str) -> Finding {
+    fn finding(
+        &self,
+        kind: FindingKind,
+        nodes: impl IntoIterator<Item = usize>,
+        predicate: &str,
+    ) -> ClusterFinding {
         self.cluster.finding(kind, self.router, nodes, predicate)
+    }
+
+    /// Creates a finding of a kind that usually means an outage, for a case in which none is known.
+    fn warning(
+        &self,
+        kind: FindingKind,
+        nodes: impl IntoIterator<Item = usize>,
+        predicate: &str,
+    ) -> ClusterFinding {
+        self.finding(kind, nodes, predicate).with_severity(Severity::Warning)
     }
 }
 

@@ -3,14 +3,13 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
-use vrrpd_proto::health::Severity;
 use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::cache::StateCache;
 use super::identity::Identity;
 use super::node_alerts::{NodeCondition, PollRound};
-use crate::api::{Verification, VipStatus, VipVerdict};
-use crate::nodes::{Assessment, Finding, FindingKind, NodeReport, NodeView};
+use crate::api::{ClusterFinding, Verification, VipStatus, VipVerdict};
+use crate::nodes::{Assessment, NodeReport, NodeView};
 
 /// Returns what the verdicts and the last replies of the other nodes show. This node's cached status must be up to date.
 pub(crate) fn poll_round(cache: &StateCache) -> PollRound {
@@ -42,13 +41,13 @@ fn cluster_round(cache: &StateCache, views: &[NodeView]) -> PollRound {
 }
 
 fn add_outages(round: &mut PollRound, instance: Identity, vip: &VipStatus, peer: Option<IpAddr>) {
-    for problem in vip.problems.iter().filter(|problem| problem.severity == Severity::Critical) {
-        if let Some(kind) = NodeAlert::of_outage(problem.code) {
+    for problem in vip.problems.iter().filter(|problem| problem.is_outage()) {
+        if let Some(kind) = problem.kind.code().and_then(NodeAlert::of_outage) {
             round.conditions.push(NodeCondition {
                 instance,
                 kind,
                 peer,
-                sentence: problem.cause.clone(),
+                sentence: problem.message.clone(),
                 remedy: None,
             });
         }
@@ -68,7 +67,7 @@ fn add_outages(round: &mut PollRound, instance: Identity, vip: &VipStatus, peer:
 fn conditions(
     cache: &StateCache,
     identities: &HashMap<&str, Identity>,
-    findings: Vec<Finding>,
+    findings: Vec<ClusterFinding>,
     views: &[NodeView],
 ) -> Vec<NodeCondition> {
     let first_instance = cache.instances().next().map(|(described, _)| described.identity);
@@ -77,7 +76,7 @@ fn conditions(
     let mut seen = HashSet::new();
     let mut conditions = Vec::new();
     for finding in findings {
-        let Some(kind) = alert_for(&finding) else { continue };
+        let Some(kind) = finding.alert else { continue };
         let instance = match finding.instance.as_deref() {
             Some(name) => identities.get(name).copied(),
             // Only instances have notify scripts, so the first one reports what concerns none.
@@ -91,7 +90,7 @@ fn conditions(
                 instance,
                 kind,
                 peer,
-                sentence: finding.text,
+                sentence: finding.message,
                 remedy: finding.remedy,
             });
         }
@@ -142,24 +141,4 @@ fn unresolved(
         }
     }
     alerts
-}
-
-fn alert_for(finding: &Finding) -> Option<NodeAlert> {
-    match finding.kind {
-        _ if !finding.alerts => None,
-        FindingKind::SplitBrain => Some(NodeAlert::SplitBrain),
-        FindingKind::NoStandby => Some(NodeAlert::NoStandby),
-        FindingKind::ConfigDrift => Some(NodeAlert::ConfigDrift),
-        FindingKind::MasterUnreachable => Some(NodeAlert::MasterUnreachable),
-        // The alerts for outages come from the verdicts, which need no `nodes` line.
-        FindingKind::NoMaster
-        | FindingKind::ServiceDown
-        | FindingKind::ClientProbeFailed
-        | FindingKind::ObserverFailing
-        | FindingKind::AdvertsMissing
-        | FindingKind::MasterFailing
-        | FindingKind::UnknownNode
-        | FindingKind::NodeDegraded
-        | FindingKind::Maintenance => None,
-    }
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use vrrpd_proto::health::{Code, ObjectKind};
 
-use crate::api::{Problem, Timestamp, VerdictProblem, VipStatus};
+use crate::api::{ClusterFinding, Problem, Timestamp, VipStatus};
 
 /// When each current problem of a verdict began, by the name of its instance. A verdict itself has no history.
 #[derive(Debug, Default)]
@@ -25,12 +25,13 @@ impl VerdictProblems {
         let mut listed = Vec::new();
         for vip in vips {
             let mut earlier = start_times.remove(&vip.name).unwrap_or_default();
-            for problem in &vip.problems {
+            for finding in &vip.problems {
+                let Some(code) = finding.kind.code() else { continue };
                 let others = by_instance.get(vip.name.as_str()).map_or(&[][..], Vec::as_slice);
-                let since = earlier.remove(&problem.code).unwrap_or_else(|| start_time(&vip.name, others));
-                start_times.entry(vip.name.clone()).or_default().insert(problem.code, since);
-                if !others.iter().any(|other| other.code.is(problem.code)) {
-                    listed.push(to_api(&vip.name, problem, since));
+                let since = earlier.remove(&code).unwrap_or_else(|| start_time(&vip.name, others));
+                start_times.entry(vip.name.clone()).or_default().insert(code, since);
+                if !others.iter().any(|other| other.code.is(code)) {
+                    listed.push(to_problem(finding, code, &vip.name, since));
                 }
             }
         }
@@ -49,12 +50,12 @@ fn by_instance(problems: &[Problem]) -> HashMap<&str, Vec<&Problem>> {
     index
 }
 
-fn to_api(name: &str, problem: &VerdictProblem, since: Timestamp) -> Problem {
-    let usual = Problem::new(problem.code, ObjectKind::Instance, name, since, problem.cause.clone());
+fn to_problem(finding: &ClusterFinding, code: Code, instance: &str, since: Timestamp) -> Problem {
+    let usual = Problem::new(code, ObjectKind::Instance, instance, since, finding.message.clone());
     Problem {
-        severity: problem.severity,
-        affects: vec![name.to_owned()],
-        remedy: problem.remedy.clone().unwrap_or(usual.remedy),
+        severity: finding.severity,
+        affects: vec![instance.to_owned()],
+        remedy: finding.remedy.clone().unwrap_or(usual.remedy),
         ..usual
     }
 }

@@ -1,6 +1,7 @@
 //! Replies of `/v1/nodes` for the tests of the text output, the status page and the metrics.
 
 use chrono::{DateTime, TimeDelta, Utc};
+use vrrpd_proto::health::Severity;
 
 use crate::api::{
     ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, Timestamp,
@@ -43,12 +44,8 @@ pub(crate) fn unknown_node() -> ClusterNode {
 }
 
 pub(crate) fn warning(kind: &str, message: &str) -> ClusterFinding {
-    ClusterFinding {
-        kind: kind.to_owned().into(),
-        severity: Verdict::Warning,
-        subject: "web".to_owned(),
-        message: message.to_owned(),
-    }
+    ClusterFinding::new(kind.to_owned().into(), "web".to_owned(), message.to_owned())
+        .with_severity(Severity::Warning)
 }
 
 /// Returns two nodes with the instances `web`, which is in FAULT on the other node, and `db`.

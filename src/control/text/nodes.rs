@@ -149,7 +149,7 @@ fn findings(cluster: &ClusterStatus, findings: &[&ClusterFinding], unlisted: usi
     let mut text = String::new();
     for finding in findings {
         let lines = style.wrap("", &visible(&finding.message));
-        text += &style.paint(Tone::of_verdict(finding.severity), lines.trim_end());
+        text += &style.paint(Tone::of_verdict(finding.severity.into()), lines.trim_end());
         text.push('\n');
     }
     if unlisted > 0 {

@@ -90,7 +90,7 @@ fn findings(out: &mut Html, listed: &[&ClusterFinding]) {
     }
     out.markup("<ul class=\"problems\">\n");
     for finding in listed {
-        out.element("<li class=\"", class(Tone::of_verdict(finding.severity)), "\">");
+        out.element("<li class=\"", class(Tone::of_verdict(finding.severity.into())), "\">");
         out.element("", &finding.message, "</li>\n");
     }
     out.markup("</ul>\n");

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use vrrpd_control::api::VipVerdict;
-use vrrpd_control::nodes::{Assessment, FindingKind, NodeView, SwitchoverAnswer, SwitchoverQuery};
+use vrrpd_control::api::{FindingKind, VipVerdict};
+use vrrpd_control::nodes::{Assessment, NodeView, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_proto::engine::OperatorAction;
 
 use super::cluster::{Cluster, Outcome};
@@ -134,7 +134,7 @@ impl<'a> Comparison<'a> {
 
 fn shows_standby(views: &[NodeView]) -> bool {
     let assessment = Assessment::of(views);
-    let mut kinds = assessment.findings.iter().map(|finding| finding.kind);
+    let mut kinds = assessment.findings.iter().map(|finding| &finding.kind);
     assessment.vips.iter().all(|vip| vip.verdict == VipVerdict::Served)
         && !kinds.any(|kind| matches!(kind, FindingKind::NodeDegraded | FindingKind::NoStandby))
 }

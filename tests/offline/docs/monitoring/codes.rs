@@ -30,8 +30,7 @@ pub(crate) fn page() -> String {
         page.list(group, codes(file, owner, method));
     }
     let is_problem = |finding: &String| Code::ALL.iter().any(|code| code.to_string() == *finding);
-    let (problems, others): (Vec<_>, Vec<_>) =
-        api_codes("ReportedFindingKind").into_iter().partition(is_problem);
+    let (problems, others): (Vec<_>, Vec<_>) = api_codes("FindingKind").into_iter().partition(is_problem);
     page.fill("findings like problems", |meaning| item(&format!("`{}`: {meaning}", problems.join("`, `"))));
     page.list("finding", others);
     format!("{}\n{}", page.finish(), include_str!("conflicts.md"))
