@@ -32,7 +32,7 @@ pub use api::{
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use moves::outcome_of;
 pub use server::{
-    COMMAND_SOCKET, answer_handover_query, answer_reload_query, observe_vips, read_command, serve,
+    COMMAND_SOCKET, answer_reload_query, answer_switchover_query, observe_vips, read_command, serve,
     serve_connection, serve_privileged, serve_remote, write_outcome,
 };
 pub use service::{ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery};

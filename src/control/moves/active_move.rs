@@ -16,7 +16,7 @@ use super::records::MoveRecords;
 use super::step::Step;
 use super::verification::{Verdict, Verification, unobserved};
 use crate::api::Outcome;
-use crate::nodes::UnitObservation;
+use crate::nodes::GroupObservation;
 
 /// The pause between two observations while a move waits for a result.
 pub(super) const OBSERVATION_INTERVAL: Duration = Duration::from_millis(50);
@@ -38,7 +38,7 @@ pub(super) struct ActiveMove {
     id: u32,
     kind: MoveKind,
     names: Vec<String>,
-    units: BTreeSet<String>,
+    groups: BTreeSet<String>,
     stage: Stage,
     /// When the stage began. Observations that were requested earlier do not count.
     stage_since: Instant,
@@ -56,7 +56,7 @@ enum Stage {
     /// The command waits for the observation of the state before it.
     Before(OperatorCommand),
     Executing {
-        before: Option<Vec<UnitObservation>>,
+        before: Option<Vec<GroupObservation>>,
         ended_at: Option<Instant>,
     },
     Watching(Box<Verification>),
@@ -72,7 +72,7 @@ impl ActiveMove {
             id: command.id,
             kind,
             names: command.names.clone(),
-            units: cx.layout.select(&command.names),
+            groups: cx.layout.select(&command.names),
             stage: Stage::Received,
             stage_since: cx.now,
             observed_at: cx.now,
@@ -85,8 +85,8 @@ impl ActiveMove {
         self.id
     }
 
-    pub(super) fn units(&self) -> &BTreeSet<String> {
-        &self.units
+    pub(super) fn groups(&self) -> &BTreeSet<String> {
+        &self.groups
     }
 
     pub(super) fn is_automatic(&self) -> bool {
@@ -111,15 +111,15 @@ impl ActiveMove {
         self.replied_at.is_some() && matches!(self.stage, Stage::Watching(_))
     }
 
-    /// Whether the same command for `units` must wait for the result of this one. It would otherwise prevent the undo.
+    /// Whether the same command for `groups` must wait for the result of this one. It would otherwise prevent the undo.
     /// A command that `releases` the VIPs is meant to end the wait for a takeover, so it waits only after that.
-    pub(super) fn delays(&self, kind: MoveKind, units: &BTreeSet<String>, releases: bool) -> bool {
+    pub(super) fn delays(&self, kind: MoveKind, groups: &BTreeSet<String>, releases: bool) -> bool {
         let is_delaying = match self.stage {
             Stage::Received | Stage::Finished => false,
             Stage::Before(_) | Stage::Executing { ended_at: None, .. } => !releases,
             _ => !self.awaits_drain(),
         };
-        is_delaying && kind == self.kind && !self.units.is_disjoint(units)
+        is_delaying && kind == self.kind && !self.groups.is_disjoint(groups)
     }
 
     /// Whether the VRRP process may be waiting for a poll to show a successor whose adverts are dropped.
@@ -153,11 +153,11 @@ impl ActiveMove {
         }
     }
 
-    /// Executes `command`. `before` is the current state of its units, if that is known.
+    /// Executes `command`. `before` is the current state of its groups, if that is known.
     pub(super) fn execute(
         &mut self,
         command: OperatorCommand,
-        before: Option<Vec<UnitObservation>>,
+        before: Option<Vec<GroupObservation>>,
         cx: &mut Context<'_>,
     ) {
         self.enter(Stage::Executing { before, ended_at: None }, cx.now);
@@ -184,7 +184,7 @@ impl ActiveMove {
 
         let Some(before) = before else {
             let has_moved =
-                conclusion.has_handed_over() || !self.kind.moves_away() && cx.layout.has_client_probes();
+                conclusion.has_switched_over() || !self.kind.moves_away() && cx.layout.has_client_probes();
             let outcome =
                 if has_moved { unobserved(&conclusion, cx.layout.has_client_probes()) } else { outcome };
             return self.finish(outcome, cx);
@@ -217,7 +217,7 @@ impl ActiveMove {
     pub(super) fn observe(
         &mut self,
         at: Instant,
-        observed: Option<&[UnitObservation]>,
+        observed: Option<&[GroupObservation]>,
         cx: &mut Context<'_>,
     ) {
         if self.next_observation.is_none() || at < self.stage_since {
@@ -232,19 +232,19 @@ impl ActiveMove {
 
         match (std::mem::replace(&mut self.stage, Stage::Finished), observed) {
             (Stage::Before(command), observed) => {
-                let is_own = |unit: &&UnitObservation| self.units.contains(&unit.name);
-                let before = observed.map(|units| units.iter().filter(is_own).cloned().collect());
+                let is_own = |group: &&GroupObservation| self.groups.contains(&group.name);
+                let before = observed.map(|groups| groups.iter().filter(is_own).cloned().collect());
                 self.execute(command, before, cx);
             }
             (Stage::Watching(verification), Some(observed)) => self.watch(verification, at, observed, cx),
             (Stage::Watching(verification), None) => {
                 let outcome = verification.give_up();
-                cx.records.record_result(verification.units(), &outcome);
+                cx.records.record_result(verification.groups(), &outcome);
                 self.finish(outcome, cx);
             }
             (Stage::Undone(failed, error), observed) => {
                 let outcome = failed.undone(observed, error.as_deref());
-                cx.records.record_result(failed.units(), &outcome);
+                cx.records.record_result(failed.groups(), &outcome);
                 self.finish(outcome, cx);
             }
             (stage, _) => self.stage = stage,
@@ -262,7 +262,7 @@ impl ActiveMove {
 
     fn observation_interval(&self, now: Instant) -> Duration {
         let is_draining =
-            |verification: &Verification| verification.units().iter().any(|unit| unit.is_draining());
+            |verification: &Verification| verification.groups().iter().any(|group| group.is_draining());
         match (&self.stage, self.replied_at) {
             // Most drains end at once, and the command should end with them.
             (Stage::Watching(verification), Some(replied_at)) if is_draining(verification) => {
@@ -276,14 +276,15 @@ impl ActiveMove {
         &mut self,
         mut verification: Box<Verification>,
         at: Instant,
-        observed: &[UnitObservation],
+        observed: &[GroupObservation],
         cx: &mut Context<'_>,
     ) {
         match verification.observe(at, observed) {
             Verdict::Open => {
-                let units = verification.take_due_runs(cx.now);
-                if !units.is_empty() {
-                    let instances = units.iter().flat_map(|unit| cx.layout.members(unit)).cloned().collect();
+                let groups = verification.take_due_runs(cx.now);
+                if !groups.is_empty() {
+                    let instances =
+                        groups.iter().flat_map(|group| cx.layout.members(group)).cloned().collect();
                     cx.steps.push_back(Step::RunProbes(instances));
                     self.next_observation = Some(cx.now + OBSERVATION_INTERVAL);
                 }
@@ -302,7 +303,7 @@ impl ActiveMove {
                     let message = outcome.clone().into_message();
                     info!("Automatic switchover complete: {}", message.lines().last().unwrap_or_default());
                 }
-                cx.records.record_result(verification.units(), &outcome);
+                cx.records.record_result(verification.groups(), &outcome);
                 self.finish(outcome, cx);
             }
             Verdict::Failed => self.undo_if_possible(verification.into_failure(), cx),
@@ -314,7 +315,7 @@ impl ActiveMove {
         if let Some(obstacle) = failed.obstacle() {
             warn!("{}; the move is not undone, because {obstacle}", failed.summary());
             let outcome = failed.kept(&obstacle);
-            cx.records.record_result(failed.units(), &outcome);
+            cx.records.record_result(failed.groups(), &outcome);
             return self.finish(outcome, cx);
         }
 

@@ -5,9 +5,9 @@ use vrrpd_proto::track::FailureKind;
 use vrrpd_proto::vrrp::AdminState;
 
 use super::kind::MoveKind;
-use super::watched_unit::{Direction, Status, WatchedUnit};
+use super::watched_group::{Direction, Status, WatchedGroup};
 use crate::api::{MoveState, Outcome};
-use crate::nodes::{Evidence, Role, UnitObservation, probe_remedy};
+use crate::nodes::{Evidence, GroupObservation, Role, probe_remedy};
 
 /// A move after which some VIP is not verified, although a probe runs.
 #[derive(Debug)]
@@ -15,14 +15,14 @@ pub(super) struct FailedMove {
     kind: MoveKind,
     /// The message for the move itself.
     move_text: String,
-    /// All units that have moved, including those that are served.
-    units: Vec<WatchedUnit>,
+    /// All groups that have moved, including those that are served.
+    groups: Vec<WatchedGroup>,
 }
 
 /// A node that has not answered a client probe as MASTER.
 #[derive(Debug)]
 pub(super) struct UnansweredMaster<'a> {
-    pub(super) unit: &'a WatchedUnit,
+    pub(super) group: &'a WatchedGroup,
     pub(super) holder: &'a str,
     pub(super) observer: &'a str,
     pub(super) error: &'a str,
@@ -30,12 +30,12 @@ pub(super) struct UnansweredMaster<'a> {
 }
 
 impl FailedMove {
-    pub(super) fn new(kind: MoveKind, move_text: String, units: Vec<WatchedUnit>) -> Self {
-        Self { kind, move_text, units }
+    pub(super) fn new(kind: MoveKind, move_text: String, groups: Vec<WatchedGroup>) -> Self {
+        Self { kind, move_text, groups }
     }
 
-    pub(super) fn units(&self) -> &[WatchedUnit] {
-        &self.units
+    pub(super) fn groups(&self) -> &[WatchedGroup] {
+        &self.groups
     }
 
     /// Describes the first failure, for the log.
@@ -43,14 +43,14 @@ impl FailedMove {
         self.failures().into_iter().next().unwrap_or_default()
     }
 
-    /// Returns the first failed probe of each unit whose new master is known.
+    /// Returns the first failed probe of each election group whose new master is known.
     pub(super) fn unanswered_masters(&self) -> Vec<UnansweredMaster<'_>> {
         let mut found = Vec::new();
-        for unit in self.units.iter().filter(|unit| unit.status() == Status::Unanswered) {
-            let Some(holder) = &unit.latest().holder else { continue };
-            for evidence in unit.latest().evidence() {
+        for group in self.groups.iter().filter(|group| group.status() == Status::Unanswered) {
+            let Some(holder) = &group.latest().holder else { continue };
+            for evidence in group.latest().evidence() {
                 if let Evidence::Unanswered { observer, error, kind } = evidence {
-                    found.push(UnansweredMaster { unit, holder, observer, error, kind: *kind });
+                    found.push(UnansweredMaster { group, holder, observer, error, kind: *kind });
                     break;
                 }
             }
@@ -59,25 +59,26 @@ impl FailedMove {
     }
 
     /// Returns why the state before the move is not known to be good, or cannot be restored. One obstacle keeps all
-    /// units where they are.
+    /// groups where they are.
     pub(super) fn obstacle(&self) -> Option<String> {
-        self.units.iter().find_map(|unit| self.obstacle_for(unit))
+        self.groups.iter().find_map(|group| self.obstacle_for(group))
     }
 
-    fn obstacle_for(&self, unit: &WatchedUnit) -> Option<String> {
-        let (name, latest) = (unit.name(), unit.latest());
-        let was_held_back = unit.before().admin != AdminState::Ordinary;
-        if unit.direction() == Direction::Unchanged || unit.direction() == Direction::Back && !was_held_back {
+    fn obstacle_for(&self, group: &WatchedGroup) -> Option<String> {
+        let (name, latest) = (group.name(), group.latest());
+        let was_held_back = group.before().admin != AdminState::Ordinary;
+        if group.direction() == Direction::Unchanged || group.direction() == Direction::Back && !was_held_back
+        {
             return Some(format!("an earlier command has moved {name}"));
         }
-        if !matches!(unit.status(), Status::Passed | Status::Unanswered) {
+        if !matches!(group.status(), Status::Passed | Status::Unanswered) {
             return Some(format!("{name} is not where it was moved to"));
         }
 
         let failing_here = format!("a check or another tracked object of {name} is failing on this node");
         // A check that was failing before the move, as during a long `rise`, has not kept this node from serving.
-        let has_new_failure = unit.before().is_healthy && !latest.is_healthy;
-        if unit.direction() == Direction::Away && latest.role != Role::Backup {
+        let has_new_failure = group.before().is_healthy && !latest.is_healthy;
+        if group.direction() == Direction::Away && latest.role != Role::Backup {
             Some(failing_here)
         } else if latest.has_no_master {
             // Any master is better than none.
@@ -85,13 +86,13 @@ impl FailedMove {
         } else if self.kind == MoveKind::Failover {
             // The peer would preempt a node whose priority has fallen since, and move the VIPs a third time.
             has_new_failure.then_some(failing_here).or_else(|| self.own_error())
-        } else if unit.acts_on_master() {
+        } else if group.acts_on_master() {
             Some(format!("a notify script, FIFO or service acts when {name} becomes MASTER"))
-        } else if let Some(instance) = unverified_before(unit) {
+        } else if let Some(instance) = unverified_before(group) {
             Some(format!("no client probe was known to succeed for {instance} before the command"))
-        } else if unit.direction() == Direction::Back {
-            let previous = unit.before().holder.as_deref().unwrap_or("the previous master");
-            let takes_over = latest.successor.is_some() && latest.successor == unit.before().holder;
+        } else if group.direction() == Direction::Back {
+            let previous = group.before().holder.as_deref().unwrap_or("the previous master");
+            let takes_over = latest.successor.is_some() && latest.successor == group.before().holder;
             (!takes_over)
                 .then(|| format!("{previous} is not known to be healthy and next in the election of {name}"))
         } else if has_new_failure {
@@ -114,7 +115,7 @@ impl FailedMove {
     pub(super) fn kept(&self, obstacle: &str) -> Outcome {
         let mut lines = vec![self.move_text.clone()];
         lines.extend(self.failures());
-        let steps: Vec<String> = self.units.iter().filter_map(|unit| self.manual_undo(unit)).collect();
+        let steps: Vec<String> = self.groups.iter().filter_map(|group| self.manual_undo(group)).collect();
         if !steps.is_empty() {
             lines.push(format!("The move was not undone, because {obstacle}."));
         }
@@ -125,7 +126,7 @@ impl FailedMove {
 
     /// Returns the outcome after an attempt to undo the move. `observed` is the state after that attempt, if it is
     /// known, and `error` is the message of an attempt that has failed.
-    pub(super) fn undone(&self, observed: Option<&[UnitObservation]>, error: Option<&str>) -> Outcome {
+    pub(super) fn undone(&self, observed: Option<&[GroupObservation]>, error: Option<&str>) -> Outcome {
         let subject =
             if self.kind == MoveKind::Failover { "The automatic switchover" } else { "The command" };
         let mut lines = self.failures();
@@ -133,12 +134,12 @@ impl FailedMove {
             None => format!("{subject} was undone."),
             Some(error) => format!("{subject} could not be undone. {}.", error.trim_end_matches('.')),
         });
-        for unit in &self.units {
-            let current = observed.and_then(|units| units.iter().find(|one| one.name == unit.name()));
+        for group in &self.groups {
+            let current = observed.and_then(|groups| groups.iter().find(|one| one.name == group.name()));
             lines.push(match current {
-                Some(current) => format!("{}: {}", unit.name(), describe_state(current)),
-                None if error.is_none() => format!("{}: {}", unit.name(), describe_state(unit.before())),
-                None => format!("{}: before the attempt, {}", unit.name(), describe_state(unit.latest())),
+                Some(current) => format!("{}: {}", group.name(), describe_state(current)),
+                None if error.is_none() => format!("{}: {}", group.name(), describe_state(group.before())),
+                None => format!("{}: before the attempt, {}", group.name(), describe_state(group.latest())),
             });
         }
         lines.extend(self.remedy());
@@ -149,10 +150,10 @@ impl FailedMove {
 
     fn failures(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for unit in &self.units {
-            let (name, state) = (unit.name(), describe_state(unit.latest()));
-            match unit.status() {
-                Status::Unanswered => lines.extend(unanswered_instances(unit)),
+        for group in &self.groups {
+            let (name, state) = (group.name(), describe_state(group.latest()));
+            match group.status() {
+                Status::Unanswered => lines.extend(unanswered_instances(group)),
                 Status::NotMoved => lines.push(format!(
                     "{name}: this node has not taken over, and {state}; `vrrpd why {}` shows the cause",
                     name_argument(name)
@@ -164,20 +165,20 @@ impl FailedMove {
         lines
     }
 
-    /// Returns the commands that move `unit` back, unless it is no longer where this command has moved it.
+    /// Returns the commands that move `group` back, unless it is no longer where this command has moved it.
     ///
     /// Without `--release`, a switchover would wait for a `preempt_delay`, or in vain for a node with `nopreempt`.
-    fn manual_undo(&self, unit: &WatchedUnit) -> Option<String> {
-        if !matches!(unit.status(), Status::Passed | Status::Unanswered) {
+    fn manual_undo(&self, group: &WatchedGroup) -> Option<String> {
+        if !matches!(group.status(), Status::Passed | Status::Unanswered) {
             return None;
         }
-        let (name, latest) = (name_argument(unit.name()), unit.latest());
+        let (name, latest) = (name_argument(group.name()), group.latest());
         let preempts = latest.preempts_at_once && latest.outranks_holder != Some(false);
         let release = format!("`vrrpd switchover --release {name}`");
         let on_holder = format!("{release} on {}", latest.holder.as_deref().unwrap_or("the new master"));
 
         let steps = match (latest.role.is_master(), latest.admin) {
-            (true, _) if unit.before().admin == AdminState::Maintenance => {
+            (true, _) if group.before().admin == AdminState::Maintenance => {
                 format!("`vrrpd maintenance on --release {name}` on this node")
             }
             (true, _) => format!("{release} on this node"),
@@ -192,7 +193,7 @@ impl FailedMove {
             // No command on this node is in effect.
             (false, AdminState::Ordinary | AdminState::Yielding) => return None,
         };
-        Some(format!("To undo the move of {}, run {steps}.", unit.name()))
+        Some(format!("To undo the move of {}, run {steps}.", group.name()))
     }
 
     /// Returns the remedy for the first probe that has failed.
@@ -203,9 +204,9 @@ impl FailedMove {
 }
 
 /// Returns an instance that a node probes, and that was not verified before the move.
-pub(super) fn unverified_before(unit: &WatchedUnit) -> Option<&str> {
+pub(super) fn unverified_before(group: &WatchedGroup) -> Option<&str> {
     let is_probed = |evidence: &Evidence| !matches!(evidence, Evidence::NoObserver(_) | Evidence::Awaited(_));
-    for (before, (name, evidence)) in unit.before().instances.iter().zip(unit.evidence()) {
+    for (before, (name, evidence)) in group.before().instances.iter().zip(group.evidence()) {
         if !before.is_verified && (is_probed(&before.evidence) || is_probed(evidence)) {
             return Some(name);
         }
@@ -213,20 +214,20 @@ pub(super) fn unverified_before(unit: &WatchedUnit) -> Option<&str> {
     None
 }
 
-fn unanswered_instances(unit: &WatchedUnit) -> Vec<String> {
-    let Some(holder) = &unit.latest().holder else {
-        let has_moved = unit.direction() != Direction::Unchanged;
+fn unanswered_instances(group: &WatchedGroup) -> Vec<String> {
+    let Some(holder) = &group.latest().holder else {
+        let has_moved = group.direction() != Direction::Unchanged;
         let state = if has_moved {
             "the new master has stopped advertising"
         } else {
             "no node is known to be MASTER"
         };
-        return vec![format!("{}: {state}", unit.name())];
+        return vec![format!("{}: {state}", group.name())];
     };
 
-    let role = if unit.direction() == Direction::Unchanged { "is MASTER" } else { "took over" };
+    let role = if group.direction() == Direction::Unchanged { "is MASTER" } else { "took over" };
     let mut lines = Vec::new();
-    for (name, evidence) in unit.evidence() {
+    for (name, evidence) in group.evidence() {
         match evidence {
             Evidence::Answered { .. } | Evidence::Awaited(_) | Evidence::NoObserver(_) => {}
             Evidence::Unanswered { observer, error, .. } => lines.push(format!(
@@ -241,13 +242,13 @@ fn unanswered_instances(unit: &WatchedUnit) -> Vec<String> {
 }
 
 /// Returns a clause that names the master, and this node's maintenance or hold.
-fn describe_state(unit: &UnitObservation) -> String {
-    let master = match &unit.holder {
-        Some(holder) if unit.role.is_master() => format!("this node ({holder}) is MASTER"),
+fn describe_state(group: &GroupObservation) -> String {
+    let master = match &group.holder {
+        Some(holder) if group.role.is_master() => format!("this node ({holder}) is MASTER"),
         Some(holder) => format!("{holder} is MASTER"),
         None => "no node is known to be MASTER".to_owned(),
     };
-    match unit.admin {
+    match group.admin {
         AdminState::Maintenance => format!("{master}, and this node is in maintenance"),
         AdminState::Hold => format!("{master}, and this node does not preempt after its switchover"),
         AdminState::Ordinary | AdminState::Yielding => master,

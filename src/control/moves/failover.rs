@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 
 use crate::nodes::{FailoverObservation, Outage};
 
-/// A node starts at most this many automatic switchovers of a unit within [`LIMIT_WINDOW`].
+/// A node starts at most this many automatic switchovers of an election group within [`LIMIT_WINDOW`].
 const MAX_ATTEMPTS: usize = 2;
 const LIMIT_WINDOW: Duration = Duration::from_secs(15 * 60);
 /// How long the probe must pass before a suspension ends.
@@ -40,8 +40,8 @@ struct Suspension {
 }
 
 impl Failover {
-    /// Takes an observation of the unit `name`. Returns the outage for which this node must now switch over, which is
-    /// never the case while the unit `is_moving`.
+    /// Takes an observation of the group `name`. Returns the outage for which this node must now switch over, which is
+    /// never the case while the group `is_moving`.
     pub(super) fn observe(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! The units of the configuration: its sync groups, and the instances that are in none.
+//! The election groups of the configuration: its sync groups, and the instances that are in none.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -6,13 +6,13 @@ use vrrpd_model::config::Model;
 
 use crate::nodes::escape;
 
-/// A unit is identified by its name in observations, which is escaped.
+/// An election group is identified by its name in observations, which is escaped.
 #[derive(Debug, Default)]
 pub(super) struct Layout {
-    /// The names of each unit's instances.
+    /// The names of each election group's instances.
     members: BTreeMap<String, Vec<String>>,
-    /// The unit of each instance and sync group.
-    units: HashMap<String, String>,
+    /// The election group of each instance and sync group.
+    groups: HashMap<String, String>,
     with_failover: BTreeSet<String>,
     has_client_probes: bool,
     has_nodes: bool,
@@ -29,17 +29,17 @@ impl Layout {
             return layout;
         }
 
-        for group in &model.sync_groups {
-            for name in group.members.iter().chain([&group.name]) {
-                layout.units.entry(name.clone()).or_insert_with(|| escape(&group.name));
+        for sync_group in &model.sync_groups {
+            for name in sync_group.members.iter().chain([&sync_group.name]) {
+                layout.groups.entry(name.clone()).or_insert_with(|| escape(&sync_group.name));
             }
         }
         for instance in &model.instances {
-            let unit = layout.units.entry(instance.name.clone()).or_insert_with(|| escape(&instance.name));
-            layout.members.entry(unit.clone()).or_default().push(instance.name.clone());
+            let group = layout.groups.entry(instance.name.clone()).or_insert_with(|| escape(&instance.name));
+            layout.members.entry(group.clone()).or_default().push(instance.name.clone());
         }
         for probe in model.client_probes.iter().filter(|probe| probe.failover) {
-            layout.with_failover.extend(layout.units.get(&probe.instance).cloned());
+            layout.with_failover.extend(layout.groups.get(&probe.instance).cloned());
         }
         layout
     }
@@ -57,20 +57,20 @@ impl Layout {
         self.has_client_probes || self.has_nodes
     }
 
-    /// Returns the units that the `names` of a command select. No name selects all.
+    /// Returns the groups that the `names` of a command select. No name selects all.
     pub(super) fn select(&self, names: &[String]) -> BTreeSet<String> {
         if names.is_empty() {
             return self.members.keys().cloned().collect();
         }
-        names.iter().filter_map(|name| self.units.get(name)).cloned().collect()
+        names.iter().filter_map(|name| self.groups.get(name)).cloned().collect()
     }
 
-    /// Returns the names of the unit's instances, or none if a reload has removed it.
-    pub(super) fn members(&self, unit: &str) -> &[String] {
-        self.members.get(unit).map_or(&[], Vec::as_slice)
+    /// Returns the names of the group's instances, or none if a reload has removed it.
+    pub(super) fn members(&self, group: &str) -> &[String] {
+        self.members.get(group).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the units in which a client probe has `failover`.
+    /// Returns the groups in which a client probe has `failover`.
     pub(super) fn with_failover(&self) -> &BTreeSet<String> {
         &self.with_failover
     }

@@ -20,11 +20,11 @@ use super::peer_checks::{CheckResult, PeerChecks};
 use super::records::{MoveRecords, MoveStatus};
 use super::step::{MoveRequest, Step};
 use crate::api::{Outcome, RefusalReason};
-use crate::nodes::{Outage, SwitchoverAnswer, UnitObservation};
+use crate::nodes::{GroupObservation, Outage, SwitchoverAnswer};
 
-/// How often units with `failover` are observed. A master then knows of a failing probe within a second.
+/// How often groups with `failover` are observed. A master then knows of a failing probe within a second.
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(800);
-/// How often units are observed only because a warning about a failed move may end.
+/// How often groups are observed only because a warning about a failed move may end.
 const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The moves of one node.
@@ -88,8 +88,8 @@ impl Moves {
 
         let MoveRequest { command, kind, to, is_forced } = request;
         if moves_vips(command.action) {
-            for unit in self.layout.select(&command.names) {
-                self.records.clear_result(&unit);
+            for group in self.layout.select(&command.names) {
+                self.records.clear_result(&group);
             }
             self.has_changed = true;
         }
@@ -111,13 +111,13 @@ impl Moves {
 
     fn must_wait(&self, request: &MoveRequest) -> bool {
         let Some(kind) = request.kind else { return false };
-        let units = self.layout.select(&request.command.names);
+        let groups = self.layout.select(&request.command.names);
         let releases = matches!(
             request.command.action,
             OperatorAction::SwitchOver { release: true }
                 | OperatorAction::EnterMaintenance { release: true, .. }
         );
-        self.moves.iter().any(|one| one.delays(kind, &units, releases))
+        self.moves.iter().any(|one| one.delays(kind, &groups, releases))
     }
 
     /// Records the answer to a [`Step::Ask`].
@@ -154,7 +154,7 @@ impl Moves {
     }
 
     /// Records the answer to a [`Step::Observe`], which is `None` if the state is unknown.
-    pub fn record_observation(&mut self, now: Instant, number: u32, observed: Option<&[UnitObservation]>) {
+    pub fn record_observation(&mut self, now: Instant, number: u32, observed: Option<&[GroupObservation]>) {
         if let Some(at) = self.observations.take_answered(number) {
             self.apply_observation(now, at, observed);
         }
@@ -219,43 +219,44 @@ impl Moves {
         }
     }
 
-    fn apply_observation(&mut self, now: Instant, at: Instant, observed: Option<&[UnitObservation]>) {
+    fn apply_observation(&mut self, now: Instant, at: Instant, observed: Option<&[GroupObservation]>) {
         let (moves, mut cx) = self.moves_and_context(now);
         for active in moves {
             active.observe(at, observed, &mut cx);
         }
-        for unit in observed.unwrap_or_default() {
-            self.records.observe(unit);
-            self.review_failover(now, unit);
+        for group in observed.unwrap_or_default() {
+            self.records.observe(group);
+            self.review_failover(now, group);
         }
     }
 
-    fn review_failover(&mut self, now: Instant, unit: &UnitObservation) {
+    fn review_failover(&mut self, now: Instant, group: &GroupObservation) {
         let Some(observed) =
-            unit.failover.as_ref().filter(|_| self.layout.with_failover().contains(&unit.name))
+            group.failover.as_ref().filter(|_| self.layout.with_failover().contains(&group.name))
         else {
             return;
         };
-        let Some(instance) = self.layout.members(&unit.name).first().cloned() else { return };
+        let Some(instance) = self.layout.members(&group.name).first().cloned() else { return };
         if let Some(master) = observed.reported_master {
             self.steps.push_back(Step::ReportMaster(instance.clone(), master));
         }
 
-        let is_moving = self.moves.iter().any(|one| one.units().contains(&unit.name));
-        if let Some(outage) = self.records.failover(&unit.name).observe(now, &unit.name, observed, is_moving)
+        let is_moving = self.moves.iter().any(|one| one.groups().contains(&group.name));
+        if let Some(outage) =
+            self.records.failover(&group.name).observe(now, &group.name, observed, is_moving)
         {
-            self.fail_over(now, instance, unit, &outage);
+            self.fail_over(now, instance, group, &outage);
         }
     }
 
-    /// Begins the automatic switchover of `unit`, of which `instance` is a member.
-    fn fail_over(&mut self, now: Instant, instance: String, unit: &UnitObservation, outage: &Outage) {
+    /// Begins the automatic switchover of `group`, of which `instance` is a member.
+    fn fail_over(&mut self, now: Instant, instance: String, group: &GroupObservation, outage: &Outage) {
         let reason = format!("the client probe from {} failed: {}", outage.observer, outage.error);
-        warn!("({}) switching over, because {reason}", unit.name);
+        warn!("({}) switching over, because {reason}", group.name);
 
         self.last_automatic_id = self.last_automatic_id.wrapping_sub(1);
         let info = CommandInfo {
-            at: unit.at.0.timestamp().try_into().unwrap_or_default(),
+            at: group.at.0.timestamp().try_into().unwrap_or_default(),
             by: "vrrpd".to_owned(),
             reason,
             is_automatic: true,
@@ -268,14 +269,14 @@ impl Moves {
             info: Arc::new(info),
         };
 
-        self.records.clear_result(&unit.name);
+        self.records.clear_result(&group.name);
         let (moves, mut cx) = self.moves_and_context(now);
         let mut active = ActiveMove::new(MoveKind::Failover, &command, &cx);
-        active.execute(command, Some(vec![unit.clone()]), &mut cx);
+        active.execute(command, Some(vec![group.clone()]), &mut cx);
         moves.push(active);
     }
 
-    /// Returns when the units with `failover` or with a warning are due, if there are any.
+    /// Returns when the groups with `failover` or with a warning are due, if there are any.
     fn next_watch(&self) -> Option<Instant> {
         let interval = if self.layout.with_failover().is_empty() {
             self.records.with_suspects().next().map(|_| WARNING_INTERVAL)?
@@ -300,13 +301,14 @@ impl Moves {
             return None;
         }
 
-        // The watched units are always included, because this request may replace one for them.
-        let mut units: BTreeSet<&String> = self.layout.with_failover().iter().collect();
-        units.extend(self.records.with_suspects());
-        units.extend(
-            self.moves.iter().filter(|one| one.next_observation().is_some()).flat_map(ActiveMove::units),
+        // The watched groups are always included, because this request may replace one for them.
+        let mut groups: BTreeSet<&String> = self.layout.with_failover().iter().collect();
+        groups.extend(self.records.with_suspects());
+        groups.extend(
+            self.moves.iter().filter(|one| one.next_observation().is_some()).flat_map(ActiveMove::groups),
         );
-        let names = units.into_iter().filter_map(|unit| self.layout.members(unit).first()).cloned().collect();
+        let names =
+            groups.into_iter().filter_map(|group| self.layout.members(group).first()).cloned().collect();
         Some(Step::Observe(self.observations.request(now), names))
     }
 
@@ -315,12 +317,12 @@ impl Moves {
             return None;
         }
         let moving: BTreeSet<&String> =
-            self.moves.iter().filter(|one| one.has_begun()).flat_map(ActiveMove::units).collect();
-        let units: BTreeSet<&String> = self.records.units().chain(moving.iter().copied()).collect();
+            self.moves.iter().filter(|one| one.has_begun()).flat_map(ActiveMove::groups).collect();
+        let groups: BTreeSet<&String> = self.records.groups().chain(moving.iter().copied()).collect();
 
         let mut statuses = Vec::new();
-        for unit in units {
-            statuses.extend(self.records.status(unit, moving.contains(unit), &self.layout));
+        for group in groups {
+            statuses.extend(self.records.status(group, moving.contains(group), &self.layout));
         }
         if statuses == self.published {
             return None;

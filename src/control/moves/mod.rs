@@ -18,7 +18,7 @@ mod step;
 #[cfg(test)]
 mod tests;
 mod verification;
-mod watched_unit;
+mod watched_group;
 
 pub use self::kind::MoveKind;
 pub use self::machine::Moves;

@@ -18,10 +18,10 @@ use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY, shorten};
 
 /// The state of this node after a command that was undone incompletely.
 const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
-/// The risk of a forced handover during which this node cannot delete its fencing record.
+/// The risk of a forced switchover during which this node cannot delete its fencing record.
 const FENCING_RISK: &str =
     "If fencing is configured and this node cannot reach etcd, the next master then fences it";
-/// The advice after a handover that no node has answered.
+/// The advice after a switchover that no node has answered.
 const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance, \
     and with `vrrpd doctor` here that no firewall drops its adverts";
 
@@ -29,7 +29,7 @@ const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Conclusion {
     reply: OperatorReply,
-    /// In the order of [`handed_over`].
+    /// In the order of [`switched_over`].
     progress: Vec<Progress>,
     peers: PeerNames,
     /// Lines that follow the message, and do not decide its success.
@@ -39,11 +39,11 @@ pub(super) struct Conclusion {
 impl Conclusion {
     /// Creates the conclusion of a command for which no other node was polled.
     pub(super) fn unreported(reply: OperatorReply) -> Self {
-        let progress = vec![Progress::Unknown; handed_over(&reply).len()];
+        let progress = vec![Progress::Unknown; switched_over(&reply).len()];
         Self::new(reply, progress, PeerNames::default())
     }
 
-    /// `progress` is in the order of [`handed_over`].
+    /// `progress` is in the order of [`switched_over`].
     pub(super) fn new(reply: OperatorReply, progress: Vec<Progress>, peers: PeerNames) -> Self {
         Self { reply, progress, peers, warnings: Vec::new() }
     }
@@ -53,7 +53,7 @@ impl Conclusion {
     }
 
     /// Whether the command has moved VIPs to another node.
-    pub(super) fn has_handed_over(&self) -> bool {
+    pub(super) fn has_switched_over(&self) -> bool {
         !self.progress.is_empty()
     }
 
@@ -79,11 +79,11 @@ impl Conclusion {
         outcome
     }
 
-    /// Like [`Self::outcome`], but tells what has become of a handover that no client probe is asked about.
+    /// Like [`Self::outcome`], but tells what has become of a switchover that no client probe is asked about.
     pub(super) fn unverified_outcome(&self) -> Outcome {
         let (state, message) = match self.outcome() {
-            Outcome::Done(message) if self.has_handed_over() => (MoveState::Unverified, message),
-            Outcome::Failed(message) if self.has_handed_over() => (MoveState::Failed, message),
+            Outcome::Done(message) if self.has_switched_over() => (MoveState::Unverified, message),
+            Outcome::Failed(message) if self.has_switched_over() => (MoveState::Failed, message),
             Outcome::Failed(message) if has_outcome(&self.reply, is_undone) => (MoveState::Undone, message),
             outcome => return outcome,
         };
@@ -98,7 +98,7 @@ pub fn outcome_of(reply: &OperatorReply) -> Outcome {
 }
 
 /// Like [`outcome_of`], but the new masters' own reports take precedence over what this node has inferred from their
-/// adverts and announcements. `progress` is in the order of [`handed_over`].
+/// adverts and announcements. `progress` is in the order of [`switched_over`].
 fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &PeerNames) -> Outcome {
     match reply {
         OperatorReply::Unknown(name, suggestion) => Outcome::Refused {
@@ -138,13 +138,13 @@ fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &Pe
 }
 
 /// Returns the instances and sync groups that a command has moved to another node.
-pub(super) fn handed_over(reply: &OperatorReply) -> Vec<String> {
+pub(super) fn switched_over(reply: &OperatorReply) -> Vec<String> {
     let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
     let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
     moved.map(|(name, _)| name.to_string()).collect()
 }
 
-/// Whether a command has put an instance into maintenance without a handover.
+/// Whether a command has put an instance into maintenance without a switchover.
 pub(super) fn enters_maintenance(reply: &OperatorReply) -> bool {
     has_outcome(reply, |outcome| {
         matches!(outcome, TargetOutcome::InMaintenance(_) | TargetOutcome::ForcedOut(_))
@@ -177,7 +177,7 @@ pub(super) fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
     peers.into_iter().collect()
 }
 
-/// Returns the way back, if `outcome` is a handover to another node.
+/// Returns the way back, if `outcome` is a switchover to another node.
 fn failback_of(outcome: &TargetOutcome) -> Option<Failback> {
     match outcome {
         TargetOutcome::HandedOver(.., failback) | TargetOutcome::Unconfirmed { failback, .. } => {
@@ -250,12 +250,12 @@ fn is_done(outcome: &TargetOutcome) -> bool {
     }
 }
 
-/// Describes a handover by the new master's report, if there is one.
+/// Describes a switchover by the new master's report, if there is one.
 fn reported_message(name: &str, outcome: &TargetOutcome, peer: &str, progress: &Progress) -> Option<String> {
     let text = match (progress, outcome) {
         (Progress::Unknown, _) => return None,
         (Progress::Complete(node), TargetOutcome::HandedOver(master, gap, _)) => {
-            handover_text(node, *master, *gap)
+            describe_switchover(node, *master, *gap)
         }
         (Progress::Complete(node), _) => format!("{node} holds the VIP and runs its services"),
         (Progress::Failing(reason) | Progress::Waiting(reason) | Progress::Stuck(reason), _) => {
@@ -296,7 +296,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::HandedOver(master, gap, way_back) => format!(
             "{name}: {}. That node's health was not verified. {}.",
-            handover_text(peer, *master, *gap),
+            describe_switchover(peer, *master, *gap),
             undo_hint(name, peer, *way_back)
         ),
         TargetOutcome::PeerDegraded { peer: DegradedPeer { priority, floor, .. }, is_back } => format!(
@@ -467,7 +467,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
     }
 }
 
-fn handover_text(peer: &str, master: CurrentMaster, gap: Duration) -> String {
+fn describe_switchover(peer: &str, master: CurrentMaster, gap: Duration) -> String {
     let priority = master.map_or_else(String::new, |(_, priority)| format!(" with priority {priority}"));
     if gap.is_zero() {
         format!("{peer} is MASTER{priority}; it took over before this node released the VIP")
@@ -642,7 +642,7 @@ mod tests {
                 ("db".into(), TargetOutcome::InMaintenance(Adverts::Absent)),
                 ("web".into(), outcome.clone()),
             ]);
-            assert_eq!(handed_over(&reply), ["web"]);
+            assert_eq!(switched_over(&reply), ["web"]);
             let text = match confirmed_outcome_of(&reply, &[progress], &PeerNames::default()) {
                 Outcome::Done(text) => format!("Done: {}", text.lines().last().unwrap()),
                 Outcome::Failed(text) => format!("Failed: {}", text.lines().last().unwrap()),

@@ -12,7 +12,7 @@ use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
-use super::outcome::{Conclusion, enters_maintenance, handed_over, is_master_again, named_peers};
+use super::outcome::{Conclusion, enters_maintenance, is_master_again, named_peers, switched_over};
 use crate::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
 
 /// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
@@ -117,7 +117,7 @@ impl PeerChecks {
     /// Holds the reply to a command back if it has moved VIPs, names a peer, or has begun a maintenance, of which the
     /// other nodes must know before this one reboots. Otherwise returns the conclusion.
     pub(super) fn after(&mut self, now: Instant, id: u32, reply: OperatorReply) -> Option<Conclusion> {
-        let progress = vec![Progress::Unknown; handed_over(&reply).len()];
+        let progress = vec![Progress::Unknown; switched_over(&reply).len()];
         let concerns_peers = !progress.is_empty()
             || !named_peers(&reply).is_empty()
             || enters_maintenance(&reply)
@@ -241,7 +241,7 @@ impl Stage {
                 SwitchoverQuery::Before { names: names.clone(), to, release }
             }
             Self::After { reply, .. } => {
-                SwitchoverQuery::After { moved: handed_over(reply), to, peers: named_peers(reply) }
+                SwitchoverQuery::After { moved: switched_over(reply), to, peers: named_peers(reply) }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What is remembered about each unit beyond the end of a move, and the warnings that follow from it.
+//! What is remembered about each election group beyond the end of a move, and the warnings that follow from it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,20 +13,20 @@ use super::failed_move::{FailedMove, unverified_before};
 use super::failover::Failover;
 use super::kind::MoveKind;
 use super::layout::Layout;
-use super::watched_unit::{Direction, Status, WatchedUnit};
+use super::watched_group::{Direction, Status, WatchedGroup};
 use crate::api::{LastMove, MoveState, Outcome};
-use crate::nodes::UnitObservation;
+use crate::nodes::GroupObservation;
 
 /// Limit on the lines of a failed command's output that the status repeats.
 const MAX_MESSAGE_LINES: usize = 12;
 
-/// The records by the names of their units. An upgrade hands them over as JSON.
+/// The records by the names of their groups. An upgrade hands them over as JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct MoveRecords(BTreeMap<String, UnitRecord>);
+pub struct MoveRecords(BTreeMap<String, GroupRecord>);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct UnitRecord {
+struct GroupRecord {
     failover: Failover,
     suspect: Option<Suspect>,
     #[serde(skip)]
@@ -47,32 +47,32 @@ impl MoveRecords {
         self.0.is_empty()
     }
 
-    /// Forgets what concerns units and keywords that a reload has removed.
+    /// Forgets what concerns groups and keywords that a reload has removed.
     pub(super) fn configure(&mut self, layout: &Layout) {
-        self.0.retain(|unit, _| !layout.members(unit).is_empty());
-        for (_, record) in self.0.iter_mut().filter(|(unit, _)| !layout.with_failover().contains(*unit)) {
+        self.0.retain(|group, _| !layout.members(group).is_empty());
+        for (_, record) in self.0.iter_mut().filter(|(group, _)| !layout.with_failover().contains(*group)) {
             record.failover = Failover::default();
         }
     }
 
-    fn record(&mut self, unit: &str) -> &mut UnitRecord {
-        self.0.entry(unit.to_owned()).or_default()
+    fn record(&mut self, group: &str) -> &mut GroupRecord {
+        self.0.entry(group.to_owned()).or_default()
     }
 
-    pub(super) fn failover(&mut self, unit: &str) -> &mut Failover {
-        &mut self.record(unit).failover
+    pub(super) fn failover(&mut self, group: &str) -> &mut Failover {
+        &mut self.record(group).failover
     }
 
     pub(super) fn awaits_confirmation(&self) -> bool {
         self.0.values().any(|record| record.failover.awaits_confirmation())
     }
 
-    /// Iterates over the units whose warning ends when an observation shows a certain node as an answering master.
+    /// Iterates over the groups whose warning ends when an observation shows a certain node as an answering master.
     pub(super) fn with_suspects(&self) -> impl Iterator<Item = &String> {
-        self.0.iter().filter(|(_, record)| record.suspect.is_some()).map(|(unit, _)| unit)
+        self.0.iter().filter(|(_, record)| record.suspect.is_some()).map(|(group, _)| group)
     }
 
-    pub(super) fn observe(&mut self, observed: &UnitObservation) {
+    pub(super) fn observe(&mut self, observed: &GroupObservation) {
         let Some(record) = self.0.get_mut(&observed.name).filter(|_| observed.is_answered()) else { return };
         if let Some(suspect) =
             record.suspect.take_if(|suspect| observed.holder.as_ref() == Some(&suspect.node))
@@ -84,16 +84,16 @@ impl MoveRecords {
     /// Records what a failed move shows about the new masters.
     pub(super) fn record_failure(&mut self, now: Instant, kind: MoveKind, failed: &FailedMove) {
         if kind == MoveKind::Failover {
-            for unit in failed.units().iter().filter(|unit| unit.status() == Status::Unanswered) {
-                self.failover(unit.name()).suspend(now);
+            for group in failed.groups().iter().filter(|group| group.status() == Status::Unanswered) {
+                self.failover(group.name()).suspend(now);
             }
             return;
         }
 
         for master in failed.unanswered_masters() {
-            let has_moved = master.unit.direction() != Direction::Unchanged;
-            if has_moved && master.kind != FailureKind::Local && unverified_before(master.unit).is_none() {
-                self.record(master.unit.name()).suspect = Some(Suspect {
+            let has_moved = master.group.direction() != Direction::Unchanged;
+            if has_moved && master.kind != FailureKind::Local && unverified_before(master.group).is_none() {
+                self.record(master.group.name()).suspect = Some(Suspect {
                     node: master.holder.to_owned(),
                     observer: master.observer.to_owned(),
                     error: master.error.to_owned(),
@@ -103,28 +103,28 @@ impl MoveRecords {
         }
     }
 
-    /// Forgets the last move of a unit for which another command has arrived.
-    pub(super) fn clear_result(&mut self, unit: &str) {
-        if let Some(record) = self.0.get_mut(unit) {
+    /// Forgets the last move of an election group for which another command has arrived.
+    pub(super) fn clear_result(&mut self, group: &str) {
+        if let Some(record) = self.0.get_mut(group) {
             record.last_move = None;
         }
     }
 
     /// Records the result of a verification for the status.
-    pub(super) fn record_result(&mut self, units: &[WatchedUnit], outcome: &Outcome) {
+    pub(super) fn record_result(&mut self, groups: &[WatchedGroup], outcome: &Outcome) {
         let Outcome::Moved { state, message } = outcome else { return };
         let lines: Vec<&str> =
             message.lines().take(if state.is_failure() { MAX_MESSAGE_LINES } else { 0 }).collect();
-        let at = units.first().map(|unit| unit.latest().at);
+        let at = groups.first().map(|group| group.latest().at);
         let result = Arc::new(LastMove { verification: state.clone(), at, message: lines.join("\n") });
-        for unit in units {
-            self.record(unit.name()).last_move = Some(result.clone());
+        for group in groups {
+            self.record(group.name()).last_move = Some(result.clone());
         }
     }
 
-    /// Returns what the control process must know about `unit`, if anything.
-    pub(super) fn status(&self, unit: &str, is_verifying: bool, layout: &Layout) -> Option<MoveStatus> {
-        let record = self.0.get(unit);
+    /// Returns what the control process must know about `group`, if anything.
+    pub(super) fn status(&self, group: &str, is_verifying: bool, layout: &Layout) -> Option<MoveStatus> {
+        let record = self.0.get(group);
         let last_move = if is_verifying {
             Some(Arc::new(LastMove { verification: MoveState::Verifying, at: None, message: String::new() }))
         } else {
@@ -132,20 +132,20 @@ impl MoveRecords {
         };
         let is_suspended = record.is_some_and(|record| record.failover.has_own_suspension());
         (last_move.is_some() || is_suspended).then(|| MoveStatus {
-            instances: layout.members(unit).to_vec(),
+            instances: layout.members(group).to_vec(),
             last_move,
             is_suspended,
         })
     }
 
-    pub(super) fn units(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn groups(&self) -> impl Iterator<Item = &String> {
         self.0.keys()
     }
 
     pub(super) fn problems(&self, layout: &Layout) -> Vec<Problem> {
         let mut problems = Vec::new();
-        for (unit, record) in &self.0 {
-            let members = layout.members(unit);
+        for (group, record) in &self.0 {
+            let members = layout.members(group);
             let Some(first) = members.first() else { continue };
             let mut add = |code, since, cause: String| {
                 problems
@@ -154,7 +154,7 @@ impl MoveRecords {
 
             if let Some(Suspect { node, observer, error, since }) = &record.suspect {
                 let cause = format!(
-                    "{node} did not serve {unit} after the last move there, because the client probe from {observer} \
+                    "{node} did not serve {group} after the last move there, because the client probe from {observer} \
                      failed: {error}"
                 );
                 add(Code::MoveFailed, *since, cause);
@@ -163,7 +163,7 @@ impl MoveRecords {
                 add(
                     Code::FailoverSuspended,
                     since,
-                    format!("{unit} does not switch over by itself, because {reason}"),
+                    format!("{group} does not switch over by itself, because {reason}"),
                 );
             }
         }
@@ -171,7 +171,7 @@ impl MoveRecords {
     }
 }
 
-/// The moves of one unit, as the status and the report to the other nodes show them.
+/// The moves of one election group, as the status and the report to the other nodes show them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveStatus {
     pub(crate) instances: Vec<String>,

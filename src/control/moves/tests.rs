@@ -13,7 +13,7 @@ use super::kind::MoveKind;
 use super::outcome::Conclusion;
 use super::verification::{Verdict, Verification};
 use crate::api::Timestamp;
-use crate::nodes::{Evidence, FailoverObservation, InstanceObservation, Outage, Role, UnitObservation};
+use crate::nodes::{Evidence, FailoverObservation, GroupObservation, InstanceObservation, Outage, Role};
 
 fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)
@@ -23,9 +23,9 @@ fn timestamp(seconds: u64) -> Timestamp {
     Timestamp(chrono::DateTime::UNIX_EPOCH + Duration::from_secs(seconds))
 }
 
-/// Returns the unit `web` on the node `holder`. This node is lb1. The evidence is `+` for an answer, `-` for a failure,
-/// `L` for a failure on the observer, `?` for no result and `.` for no observer.
-fn unit(holder: &str, evidence: char) -> UnitObservation {
+/// Returns the group `web` on the node `holder`. This node is lb1. The evidence is `+` for an answer, `-` for a
+/// failure, `L` for a failure on the observer, `?` for no result and `.` for no observer.
+fn group(holder: &str, evidence: char) -> GroupObservation {
     let is_own = holder == "lb1";
     let observer = if is_own { "lb2" } else { "lb1" }.to_owned();
     let error = "refused".to_owned();
@@ -41,7 +41,7 @@ fn unit(holder: &str, evidence: char) -> UnitObservation {
     };
     let instance =
         InstanceObservation { name: "web".to_owned(), is_verified, has_early_answer: false, evidence };
-    UnitObservation {
+    GroupObservation {
         name: "web".to_owned(),
         at: timestamp(0),
         role: if is_own { Role::Master } else { Role::Backup },
@@ -63,22 +63,22 @@ fn unit(holder: &str, evidence: char) -> UnitObservation {
     }
 }
 
-fn in_maintenance(evidence: char) -> UnitObservation {
-    UnitObservation { admin: AdminState::Maintenance, ..unit("lb2", evidence) }
+fn in_maintenance(evidence: char) -> GroupObservation {
+    GroupObservation { admin: AdminState::Maintenance, ..group("lb2", evidence) }
 }
 
-fn on_hold(evidence: char) -> UnitObservation {
-    UnitObservation { admin: AdminState::Hold, ..unit("lb2", evidence) }
+fn on_hold(evidence: char) -> GroupObservation {
+    GroupObservation { admin: AdminState::Hold, ..group("lb2", evidence) }
 }
 
-fn begin(kind: MoveKind, before: Vec<UnitObservation>) -> Verification {
+fn begin(kind: MoveKind, before: Vec<GroupObservation>) -> Verification {
     let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::MaintenanceOff);
     let conclusion = Conclusion::unreported(OperatorReply::Ended(vec![("web".into(), moved)]));
     Verification::new(kind, conclusion, before, at(0))
 }
 
 /// Returns the second in which the verification ends, and its result as text.
-fn run(mut verification: Verification, observe: impl Fn(u64) -> Vec<UnitObservation>) -> (u64, String) {
+fn run(mut verification: Verification, observe: impl Fn(u64) -> Vec<GroupObservation>) -> (u64, String) {
     for second in 0..1000 {
         let outcome = match verification.observe(at(second), &observe(second)) {
             Verdict::Open | Verdict::PassedSoFar => continue,
@@ -112,7 +112,7 @@ fn a_move_away_waits_for_one_answer_or_for_fall_runs() {
         ("-.", 6, "the client probe from lb1 fails: refused"),
         ("?", 8, "no client probe has succeeded"),
     ] {
-        let verification = begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]);
+        let verification = begin(MoveKind::MaintenanceOn, vec![group("lb1", '+')]);
         let (second, text) = run(verification, |second| vec![in_maintenance(nth(evidence, second))]);
         assert!(second == end && text.contains(expected), "{evidence}: {second} {text}");
     }
@@ -120,20 +120,20 @@ fn a_move_away_waits_for_one_answer_or_for_fall_runs() {
 
 #[test]
 fn a_command_is_undone_only_toward_a_good_state() {
-    let (before, after) = (|| unit("lb1", '+'), || on_hold('-'));
+    let (before, after) = (|| group("lb1", '+'), || on_hold('-'));
     for (before, after, end, expected) in [
-        (unit("lb1", '.'), after(), 6, "no client probe was known to succeed"),
-        (unit("lb1", '-'), after(), 6, "no client probe was known to succeed"),
-        (before(), UnitObservation { is_healthy: false, ..after() }, 6, "failing on this node"),
-        (before(), UnitObservation { role: Role::Ineligible, ..after() }, 6, "failing on this node"),
+        (group("lb1", '.'), after(), 6, "no client probe was known to succeed"),
+        (group("lb1", '-'), after(), 6, "no client probe was known to succeed"),
+        (before(), GroupObservation { is_healthy: false, ..after() }, 6, "failing on this node"),
+        (before(), GroupObservation { role: Role::Ineligible, ..after() }, 6, "failing on this node"),
         (
             before(),
-            UnitObservation { outranks_holder: Some(false), ..after() },
+            GroupObservation { outranks_holder: Some(false), ..after() },
             6,
             "`vrrpd switchover --release web` on lb2",
         ),
-        (UnitObservation { acts_on_master: true, ..before() }, after(), 32, "`vrrpd switchover --back web`"),
-        (before(), UnitObservation { acts_on_master: true, ..after() }, 32, "a notify script"),
+        (GroupObservation { acts_on_master: true, ..before() }, after(), 32, "`vrrpd switchover --back web`"),
+        (before(), GroupObservation { acts_on_master: true, ..after() }, 32, "a notify script"),
     ] {
         let (second, text) = run(begin(MoveKind::Switchover, vec![before]), |_| vec![after.clone()]);
         assert!(second == end && text.contains(expected) && text.contains("not undone"), "{second} {text}");
@@ -142,8 +142,8 @@ fn a_command_is_undone_only_toward_a_good_state() {
 
 #[test]
 fn a_check_that_failed_while_this_node_served_does_not_prevent_the_undo() {
-    let failing = |unit| vec![UnitObservation { is_healthy: false, ..unit }];
-    let (_, text) = run(begin(MoveKind::Switchover, failing(unit("lb1", '+'))), |_| failing(on_hold('-')));
+    let failing = |group| vec![GroupObservation { is_healthy: false, ..group }];
+    let (_, text) = run(begin(MoveKind::Switchover, failing(group("lb1", '+'))), |_| failing(on_hold('-')));
     assert!(text.contains("The command was undone"), "{text}");
 }
 
@@ -152,21 +152,21 @@ fn an_automatic_switchover_is_undone_whatever_the_priorities_and_scripts() {
     let after = || on_hold('-');
     for (after, end, expected) in [
         (after(), 6, "The automatic switchover was undone"),
-        (UnitObservation { outranks_holder: Some(false), ..after() }, 6, "was undone"),
-        (UnitObservation { acts_on_master: true, ..after() }, 32, "was undone"),
-        (UnitObservation { is_healthy: false, ..after() }, 6, "not undone, because a check"),
+        (GroupObservation { outranks_holder: Some(false), ..after() }, 6, "was undone"),
+        (GroupObservation { acts_on_master: true, ..after() }, 32, "was undone"),
+        (GroupObservation { is_healthy: false, ..after() }, 6, "not undone, because a check"),
         (on_hold('L'), 6, "not undone, because the error is on lb1"),
     ] {
-        let (second, text) = run(begin(MoveKind::Failover, vec![unit("lb1", '-')]), |_| vec![after.clone()]);
+        let (second, text) = run(begin(MoveKind::Failover, vec![group("lb1", '-')]), |_| vec![after.clone()]);
         assert!(second == end && text.contains(expected), "{second} {text}");
     }
 }
 
 #[test]
-fn an_obstacle_of_a_served_unit_keeps_all_units_where_they_are() {
-    let db = |unit| UnitObservation { name: "db".to_owned(), ..unit };
+fn an_obstacle_of_a_served_group_keeps_all_groups_where_they_are() {
+    let db = |group| GroupObservation { name: "db".to_owned(), ..group };
     for (earlier, expected) in [('+', "The command was undone"), ('-', "To undo the move of db")] {
-        let verification = begin(MoveKind::Switchover, vec![unit("lb1", '+'), db(unit("lb1", earlier))]);
+        let verification = begin(MoveKind::Switchover, vec![group("lb1", '+'), db(group("lb1", earlier))]);
         let (_, text) = run(verification, |_| vec![on_hold('-'), db(on_hold('+'))]);
         assert!(text.contains(expected), "{text}");
     }
@@ -174,13 +174,13 @@ fn an_obstacle_of_a_served_unit_keeps_all_units_where_they_are() {
 
 #[test]
 fn maintenance_is_undone_if_the_new_master_fails_during_the_drain() {
-    let draining = |evidence| UnitObservation { is_draining: true, ..in_maintenance(evidence) };
-    let no_master = UnitObservation { holder: None, has_no_master: true, ..draining('?') };
+    let draining = |evidence| GroupObservation { is_draining: true, ..in_maintenance(evidence) };
+    let no_master = GroupObservation { holder: None, has_no_master: true, ..draining('?') };
     for (after, end, expected) in [
         (draining('-'), 9, "the client probe from lb1 fails"),
         (no_master, 4, "the new master has stopped advertising"),
     ] {
-        let verification = begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]);
+        let verification = begin(MoveKind::MaintenanceOn, vec![group("lb1", '+')]);
         let (second, text) =
             run(verification, |second| vec![if second < 4 { draining('+') } else { after.clone() }]);
         assert!(second == end && text.contains(expected) && text.contains("was undone"), "{second} {text}");
@@ -190,23 +190,23 @@ fn maintenance_is_undone_if_the_new_master_fails_during_the_drain() {
 #[test]
 fn an_answer_from_before_the_end_of_the_drain_does_not_count() {
     let observe = |second| {
-        let mut unit =
-            UnitObservation { at: timestamp(second), is_draining: second < 3, ..in_maintenance('+') };
-        if let Evidence::Answered { began, .. } = &mut unit.instances[0].evidence {
+        let mut group =
+            GroupObservation { at: timestamp(second), is_draining: second < 3, ..in_maintenance('+') };
+        if let Evidence::Answered { began, .. } = &mut group.instances[0].evidence {
             *began = timestamp(if second < 5 { 0 } else { 4 });
         }
-        vec![unit]
+        vec![group]
     };
-    let (second, text) = run(begin(MoveKind::MaintenanceOn, vec![unit("lb1", '+')]), observe);
+    let (second, text) = run(begin(MoveKind::MaintenanceOn, vec![group("lb1", '+')]), observe);
     assert!(second == 5 && text.contains("web is served by lb2"), "{second} {text}");
 }
 
 #[test]
 fn a_command_with_nothing_to_change_fails_while_clients_get_no_answer() {
     for (kind, state) in [
-        (MoveKind::MaintenanceOn, in_maintenance as fn(char) -> UnitObservation),
+        (MoveKind::MaintenanceOn, in_maintenance as fn(char) -> GroupObservation),
         (MoveKind::Switchover, on_hold),
-        (MoveKind::MaintenanceOff, |evidence| unit("lb1", evidence)),
+        (MoveKind::MaintenanceOff, |evidence| group("lb1", evidence)),
     ] {
         let (second, text) = run(begin(kind, vec![state('+')]), |_| vec![state('+')]);
         assert!(second == 0 && text.contains("state: Verified"), "{kind:?}: {second} {text}");
@@ -218,53 +218,53 @@ fn a_command_with_nothing_to_change_fails_while_clients_get_no_answer() {
 
 #[test]
 fn maintenance_of_a_backup_does_not_depend_on_the_master() {
-    assert!(begin(MoveKind::MaintenanceOn, vec![unit("lb2", '-')]).is_empty());
+    assert!(begin(MoveKind::MaintenanceOn, vec![group("lb2", '-')]).is_empty());
 }
 
 #[test]
 fn a_return_is_verified_only_if_a_node_has_a_probe_and_this_one_preempts_at_once() {
     for before in [
-        UnitObservation { has_own_probe: false, has_peer_probe: false, ..in_maintenance('.') },
-        UnitObservation { preempts_at_once: false, ..in_maintenance('+') },
-        UnitObservation { outranks_holder: Some(false), ..in_maintenance('+') },
-        UnitObservation { role: Role::Ineligible, ..in_maintenance('+') },
+        GroupObservation { has_own_probe: false, has_peer_probe: false, ..in_maintenance('.') },
+        GroupObservation { preempts_at_once: false, ..in_maintenance('+') },
+        GroupObservation { outranks_holder: Some(false), ..in_maintenance('+') },
+        GroupObservation { role: Role::Ineligible, ..in_maintenance('+') },
     ] {
         assert!(begin(MoveKind::MaintenanceOff, vec![before.clone()]).is_empty(), "{before:?}");
     }
-    let only_on_peer = UnitObservation { has_own_probe: false, ..in_maintenance('.') };
+    let only_on_peer = GroupObservation { has_own_probe: false, ..in_maintenance('.') };
     assert!(!begin(MoveKind::MaintenanceOff, vec![only_on_peer]).is_empty());
 }
 
 #[test]
 fn the_wait_for_a_return_begins_with_the_takeover() {
-    let unfit = UnitObservation { successor: None, ..unit("lb1", '-') };
+    let unfit = GroupObservation { successor: None, ..group("lb1", '-') };
     for (after, end, expected) in [
-        (unit("lb1", '+'), 4, "web is served by lb1 (verified by lb2)"),
-        (unit("lb1", '.'), 4, "unverified, because no other node"),
-        (unit("lb1", '-'), 10, "undone.\\nweb: lb2 is MASTER, and this node is in maintenance"),
+        (group("lb1", '+'), 4, "web is served by lb1 (verified by lb2)"),
+        (group("lb1", '.'), 4, "unverified, because no other node"),
+        (group("lb1", '-'), 10, "undone.\\nweb: lb2 is MASTER, and this node is in maintenance"),
         (unfit, 10, "run `vrrpd maintenance on --release web` on this node"),
-        (UnitObservation { role: Role::Ineligible, ..unit("lb2", '+') }, 4, "this node has not taken over"),
+        (GroupObservation { role: Role::Ineligible, ..group("lb2", '+') }, 4, "this node has not taken over"),
     ] {
         let verification = begin(MoveKind::MaintenanceOff, vec![in_maintenance('+')]);
         let (second, text) =
-            run(verification, |second| vec![if second < 4 { unit("lb2", '+') } else { after.clone() }]);
+            run(verification, |second| vec![if second < 4 { group("lb2", '+') } else { after.clone() }]);
         assert!(second == end && text.contains(expected), "{second} {text}");
     }
 }
 
 #[test]
 fn a_return_is_undone_although_the_last_polls_are_lost() {
-    let unheard = UnitObservation { successor: None, has_peer_probe: false, ..unit("lb1", '.') };
+    let unheard = GroupObservation { successor: None, has_peer_probe: false, ..group("lb1", '.') };
     let verification = begin(MoveKind::MaintenanceOff, vec![in_maintenance('+')]);
     let (_, text) =
-        run(verification, |second| vec![if second < 4 { unit("lb1", '-') } else { unheard.clone() }]);
+        run(verification, |second| vec![if second < 4 { group("lb1", '-') } else { unheard.clone() }]);
     assert!(text.contains("The command was undone"), "{text}");
 }
 
 #[test]
 fn a_verification_without_any_result_takes_as_long_as_notify_drain_expects() {
     for acts_on_master in [false, true] {
-        let before = UnitObservation { acts_on_master, ..unit("lb1", '+') };
+        let before = GroupObservation { acts_on_master, ..group("lb1", '+') };
         let (second, _) = run(begin(MoveKind::Switchover, vec![before]), |_| vec![on_hold('?')]);
         let expected = ClientProbeMonitor::longest_verification(ClientProbeTiming::default(), acts_on_master);
         assert_eq!(second, expected.as_secs());
@@ -273,19 +273,19 @@ fn a_verification_without_any_result_takes_as_long_as_notify_drain_expects() {
 
 #[test]
 fn a_node_that_hears_a_higher_priority_only_after_the_command_stays_backup() {
-    let hearing = |outranks_holder, unit| vec![UnitObservation { outranks_holder, ..unit }];
+    let hearing = |outranks_holder, group| vec![GroupObservation { outranks_holder, ..group }];
     let verification = begin(MoveKind::MaintenanceOff, hearing(None, in_maintenance('?')));
-    let (second, text) = run(verification, |_| hearing(Some(false), unit("lb2", '?')));
+    let (second, text) = run(verification, |_| hearing(Some(false), group("lb2", '?')));
     assert!(second == 0 && text.contains("state: Unverified") && !text.contains("the move is"), "{text}");
 }
 
 #[test]
 fn a_failed_undo_names_the_holder() {
-    let mut verification = begin(MoveKind::Switchover, vec![unit("lb1", '+')]);
-    assert_eq!(verification.observe(at(6), &[unit("lb2", '-')]), Verdict::Failed);
+    let mut verification = begin(MoveKind::Switchover, vec![group("lb1", '+')]);
+    assert_eq!(verification.observe(at(6), &[group("lb2", '-')]), Verdict::Failed);
     let failed = verification.into_failure();
     for (observed, expected) in
-        [(Some(&[unit("lb3", '-')][..]), "web: lb3 is MASTER"), (None, "attempt, lb2 is MASTER")]
+        [(Some(&[group("lb3", '-')][..]), "web: lb3 is MASTER"), (None, "attempt, lb2 is MASTER")]
     {
         let text = format!("{:?}", failed.undone(observed, Some("The VRRP process exited")));
         assert!(text.contains("could not be undone") && text.contains(expected), "{text}");

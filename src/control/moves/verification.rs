@@ -8,9 +8,9 @@ use vrrpd_model::units::Instant;
 use super::failed_move::FailedMove;
 use super::kind::MoveKind;
 use super::outcome::Conclusion;
-use super::watched_unit::{Direction, Status, WatchedUnit};
+use super::watched_group::{Direction, Status, WatchedGroup};
 use crate::api::{MoveState, Outcome};
-use crate::nodes::{Evidence, UnitObservation};
+use crate::nodes::{Evidence, GroupObservation};
 
 /// The shortest time between two requests for a run of this node's probes.
 const RUN_REQUEST_GAP: Duration = Duration::from_secs(1);
@@ -20,7 +20,7 @@ const RUN_REQUEST_GAP: Duration = Duration::from_secs(1);
 pub(super) struct Verification {
     kind: MoveKind,
     conclusion: Conclusion,
-    units: Vec<WatchedUnit>,
+    groups: Vec<WatchedGroup>,
     run_requested_at: Option<Instant>,
 }
 
@@ -40,54 +40,54 @@ impl Verification {
     pub(super) fn new(
         kind: MoveKind,
         conclusion: Conclusion,
-        before: Vec<UnitObservation>,
+        before: Vec<GroupObservation>,
         replied_at: Instant,
     ) -> Self {
-        let mut units: Vec<_> =
-            before.into_iter().filter_map(|unit| WatchedUnit::new(kind, unit, replied_at)).collect();
-        // An outage of an unrelated unit must not undo the moves of `--all`, or make them fail.
-        if units.iter().any(|unit| unit.direction() != Direction::Unchanged) {
-            units.retain(|unit| unit.direction() != Direction::Unchanged);
+        let mut groups: Vec<_> =
+            before.into_iter().filter_map(|group| WatchedGroup::new(kind, group, replied_at)).collect();
+        // An outage of an unrelated election group must not undo the moves of `--all`, or make them fail.
+        if groups.iter().any(|group| group.direction() != Direction::Unchanged) {
+            groups.retain(|group| group.direction() != Direction::Unchanged);
         }
-        Self { kind, conclusion, units, run_requested_at: None }
+        Self { kind, conclusion, groups, run_requested_at: None }
     }
 
     /// Whether there is nothing that could be verified.
     pub(super) fn is_empty(&self) -> bool {
-        self.units.is_empty()
+        self.groups.is_empty()
     }
 
-    pub(super) fn units(&self) -> &[WatchedUnit] {
-        &self.units
+    pub(super) fn groups(&self) -> &[WatchedGroup] {
+        &self.groups
     }
 
     /// Takes an observation that was requested `at` that time, after the move.
-    pub(super) fn observe(&mut self, at: Instant, observed: &[UnitObservation]) -> Verdict {
-        let observed: HashMap<&str, _> = observed.iter().map(|unit| (unit.name.as_str(), unit)).collect();
-        for unit in &mut self.units {
-            unit.observe(at, observed.get(unit.name()).copied());
+    pub(super) fn observe(&mut self, at: Instant, observed: &[GroupObservation]) -> Verdict {
+        let observed: HashMap<&str, _> = observed.iter().map(|group| (group.name.as_str(), group)).collect();
+        for group in &mut self.groups {
+            group.observe(at, observed.get(group.name()).copied());
         }
-        self.units.retain(|unit| unit.status() != Status::Dropped);
+        self.groups.retain(|group| group.status() != Status::Dropped);
 
-        if self.units.iter().any(|unit| unit.status() == Status::Open) {
+        if self.groups.iter().any(|group| group.status() == Status::Open) {
             return Verdict::Open;
         }
-        if self.units.iter().any(|unit| unit.status() != Status::Passed) {
+        if self.groups.iter().any(|group| group.status() != Status::Passed) {
             return Verdict::Failed;
         }
-        for unit in &mut self.units {
-            unit.follow_drain();
+        for group in &mut self.groups {
+            group.follow_drain();
         }
-        if self.units.iter().any(WatchedUnit::is_draining) { Verdict::PassedSoFar } else { Verdict::Passed }
+        if self.groups.iter().any(WatchedGroup::is_draining) { Verdict::PassedSoFar } else { Verdict::Passed }
     }
 
-    /// Returns the units whose probes this node should run at once.
+    /// Returns the groups whose probes this node should run at once.
     pub(super) fn take_due_runs(&mut self, now: Instant) -> Vec<String> {
         if self.run_requested_at.is_some_and(|at| now.since(at) < RUN_REQUEST_GAP) {
             return Vec::new();
         }
-        let due = self.units.iter().filter(|unit| unit.needs_run());
-        let names: Vec<String> = due.map(|unit| unit.name().to_owned()).collect();
+        let due = self.groups.iter().filter(|group| group.needs_run());
+        let names: Vec<String> = due.map(|group| group.name().to_owned()).collect();
         if !names.is_empty() {
             self.run_requested_at = Some(now);
         }
@@ -96,35 +96,35 @@ impl Verification {
 
     /// Returns the outcome of a verification for which no more observations arrive.
     pub(super) fn give_up(&self) -> Outcome {
-        unobserved(&self.conclusion, self.units.iter().any(|unit| unit.before().has_own_probe))
+        unobserved(&self.conclusion, self.groups.iter().any(|group| group.before().has_own_probe))
     }
 
     pub(super) fn into_failure(self) -> FailedMove {
-        FailedMove::new(self.kind, self.conclusion.outcome().into_message(), self.units)
+        FailedMove::new(self.kind, self.conclusion.outcome().into_message(), self.groups)
     }
 
     /// Returns the outcome of a verification that has passed.
     pub(super) fn success(&mut self) -> Outcome {
-        if self.units.is_empty() {
+        if self.groups.is_empty() {
             return self.conclusion.unverified_outcome();
         }
 
         let mut holders = HashMap::new();
         let mut lines = Vec::new();
         let mut state = MoveState::Verified;
-        for unit in &self.units {
-            for (instance, evidence) in unit.evidence() {
+        for group in &self.groups {
+            for (instance, evidence) in group.evidence() {
                 if let Evidence::Answered { holder, observer, .. } = evidence {
-                    holders.extend([unit.name(), instance].map(|name| (name, holder.as_str())));
+                    holders.extend([group.name(), instance].map(|name| (name, holder.as_str())));
                     lines.push(format!("{instance} is served by {holder} (verified by {observer})"));
                 }
             }
-            if !holders.contains_key(unit.name()) {
-                let subject = if unit.direction() == Direction::Unchanged { "the VIP" } else { "the move" };
+            if !holders.contains_key(group.name()) {
+                let subject = if group.direction() == Direction::Unchanged { "the VIP" } else { "the move" };
                 lines.push(format!(
                     "{}: {subject} is unverified, because {}",
-                    unit.name(),
-                    unit.why_unverified()
+                    group.name(),
+                    group.why_unverified()
                 ));
                 state = MoveState::Unverified;
             }

@@ -2,7 +2,7 @@
 
 use super::obstacle::Obstacle;
 
-/// The expected result of a handover.
+/// The expected result of a switchover.
 pub(super) enum Forecast {
     /// A standby takes over.
     Standby,

@@ -45,9 +45,9 @@ pub use assessment::Assessment;
 pub(crate) use assessment::local_verdicts;
 pub(crate) use evidence::Evidence;
 pub(crate) use failover_observation::{FailoverObservation, Outage};
+pub use observation::GroupObservation;
 #[cfg(test)]
 pub(crate) use observation::InstanceObservation;
-pub use observation::UnitObservation;
 pub(crate) use observation::{Role, observe};
 pub(crate) use observers::probe_remedy;
 pub(crate) use obstacle::shorten;

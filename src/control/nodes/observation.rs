@@ -14,13 +14,13 @@ use super::failover_observation::FailoverObservation;
 use super::own_member::{OwnInstance, OwnMember, OwnProbe};
 use super::succession::Succession;
 use super::switchover::select;
-use super::topology::{Topology, Unit};
+use super::topology::{ElectionGroup, Topology};
 use super::view::NodeView;
 use crate::api::Timestamp;
 
-/// A sync group, or an instance that is in none, at one moment.
+/// An election group (a sync group, or an instance that is in none) at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnitObservation {
+pub struct GroupObservation {
     pub(crate) name: String,
     pub(crate) at: Timestamp,
     pub(crate) role: Role,
@@ -48,11 +48,11 @@ pub struct UnitObservation {
     /// How long the slowest observer needs for `fall` runs.
     pub(crate) time_to_fail: Duration,
     pub(crate) instances: Vec<InstanceObservation>,
-    /// Set if a client probe of the unit has `failover` on this node.
+    /// Set if a client probe of the group has `failover` on this node.
     pub(crate) failover: Option<FailoverObservation>,
 }
 
-/// The part that this node plays for a unit.
+/// The part that this node plays for an election group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Role {
     Master,
@@ -79,12 +79,12 @@ pub(crate) struct InstanceObservation {
     pub(crate) evidence: Evidence,
 }
 
-impl UnitObservation {
+impl GroupObservation {
     pub(crate) fn evidence(&self) -> impl Iterator<Item = &Evidence> {
         self.instances.iter().map(|instance| &instance.evidence)
     }
 
-    /// Whether the unit has a master, and no result of a probe is missing.
+    /// Whether the group has a master, and no result of a probe is missing.
     pub(crate) fn is_settled(&self) -> bool {
         self.holder.is_some() && self.evidence().all(Evidence::is_settled)
     }
@@ -107,46 +107,46 @@ impl UnitObservation {
     }
 }
 
-/// Observes the units that `names` select, or all if there is no name. The keys of `own` are the names in this node's
+/// Observes the groups that `names` select, or all if there is no name. The keys of `own` are the names in this node's
 /// report.
 pub(crate) fn observe(
     views: &[NodeView],
     own: &HashMap<String, OwnInstance>,
     names: &[String],
-) -> Vec<UnitObservation> {
+) -> Vec<GroupObservation> {
     let cluster = Cluster::new(views);
     let Some(local) = cluster.local() else { return Vec::new() };
     let Some(report) = cluster.report(local) else { return Vec::new() };
     let topology = Topology::new(&cluster);
-    let units = topology.units(local);
+    let groups = topology.election_groups(local);
 
     let mut observations = Vec::new();
-    for unit in select(&units, names) {
+    for group in select(&groups, names) {
         let mut members = Vec::new();
-        for router in &unit.routers {
+        for router in &group.routers {
             members.extend(OwnMember::new(&cluster, router, own, report.at));
         }
-        observations.push(observe_unit(&topology, unit, local, &members, report.at));
+        observations.push(observe_group(&topology, group, local, &members, report.at));
     }
     observations
 }
 
-fn observe_unit(
+fn observe_group(
     topology: &Topology<'_>,
-    unit: &Unit<'_>,
+    group: &ElectionGroup<'_>,
     local: usize,
     members: &[OwnMember<'_>],
     now: Timestamp,
-) -> UnitObservation {
+) -> GroupObservation {
     let role = role_of(members);
-    let succession = role.is_master().then(|| Succession::new(topology, unit, local, true));
+    let succession = role.is_master().then(|| Succession::new(topology, group, local, true));
     let outranks: Option<Vec<bool>> = members.iter().map(|one| one.own().outranks_master).collect();
     let holder = members.iter().find_map(OwnMember::holder_label);
     // The script of one member may start the service behind the VIP of another.
     let scripts_end = members.iter().filter_map(OwnMember::scripts_end).max();
 
-    UnitObservation {
-        name: unit.name.to_owned(),
+    GroupObservation {
+        name: group.name.to_owned(),
         at: now,
         role,
         admin: members.iter().map(|one| one.own().admin).max().unwrap_or_default(),

@@ -7,7 +7,7 @@ use super::holder::{Holder, why_not_master};
 use super::purpose::Purpose;
 use super::readiness::obstacles;
 use super::router::{Member, VirtualRouter};
-use super::topology::{Topology, Unit};
+use super::topology::{ElectionGroup, Topology};
 
 /// How far another node has got with taking over an instance or sync group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,11 +51,11 @@ impl<'a> ProgressReview<'a> {
         Self { topology, local, target }
     }
 
-    /// Returns the progress of the member of `unit` that is furthest behind.
-    pub(super) fn of_unit(&self, unit: &Unit<'_>) -> Progress {
-        let successor = unit.routers.iter().find_map(|router| router.masters().next());
+    /// Returns the progress of the member of `group` that is furthest behind.
+    pub(super) fn of_group(&self, group: &ElectionGroup<'_>) -> Progress {
+        let successor = group.routers.iter().find_map(|router| router.masters().next());
         let mut all = Vec::new();
-        for router in &unit.routers {
+        for router in &group.routers {
             all.push(self.of_router(router));
             if let Some(successor) = successor
                 && router.candidate(successor.node).is_none()

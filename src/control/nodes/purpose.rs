@@ -7,12 +7,12 @@ use super::obstacle::Obstacle;
 pub(super) enum Purpose {
     /// Status, metrics and alerts: the node would take over if the master failed.
     Standby,
-    /// Status: the node that has the VIPs serves all clients. Also the result of a handover.
+    /// Status: the node that has the VIPs serves all clients. Also the result of a switchover.
     Serving,
     /// `switchover` and `maintenance on`: clients are served no worse afterwards.
     Switchover,
     /// `switchover --to`: the node is known to be healthy.
-    NamedHandover,
+    NamedSwitchover,
     /// `reload`: the node can hold the VIPs if the edit puts this node into FAULT.
     Reload,
     /// `maintenance off`: this node follows the master instead of becoming a second one.
@@ -58,7 +58,7 @@ impl Purpose {
                 obstacle,
                 NoReport | NoInstance(_) | Starting | SharedFailures(_) | AdvertsUnconfirmed(_)
             ),
-            Self::NamedHandover => matches!(obstacle, AdvertsUnconfirmed(_)),
+            Self::NamedSwitchover => matches!(obstacle, AdvertsUnconfirmed(_)),
             // A lower priority does not matter once this node has left the election.
             Self::Reload => matches!(
                 obstacle,

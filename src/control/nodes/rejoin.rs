@@ -10,7 +10,7 @@ use super::obstacle::Obstacle;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
 use super::router::{Member, VirtualRouter};
-use super::topology::{Topology, Unit};
+use super::topology::{ElectionGroup, Topology};
 
 const PREEMPTION_REMEDY: &str =
     "Correct that first, or run `vrrpd maintenance off NAME --force` to go ahead anyway";
@@ -18,22 +18,22 @@ const PREEMPTION_REMEDY: &str =
 /// The return of one of this node's instances or sync groups to the election.
 pub(super) struct Rejoin<'a> {
     topology: &'a Topology<'a>,
-    unit: &'a Unit<'a>,
+    group: &'a ElectionGroup<'a>,
     local: usize,
     /// Whether any member accepts a master, which keeps the whole sync group BACKUP.
     accepts_master: bool,
 }
 
 impl<'a> Rejoin<'a> {
-    pub(super) fn new(topology: &'a Topology<'a>, unit: &'a Unit<'a>, local: usize) -> Self {
+    pub(super) fn new(topology: &'a Topology<'a>, group: &'a ElectionGroup<'a>, local: usize) -> Self {
         let accepts_master =
-            unit.instances_on(local).any(|own| own.report.master.is_some() && !own.report.rejects_master);
-        Self { topology, unit, local, accepts_master }
+            group.instances_on(local).any(|own| own.report.master.is_some() && !own.report.rejects_master);
+        Self { topology, group, local, accepts_master }
     }
 
     /// Judges the command. It is never refused unless another node is MASTER or can be elected.
     pub(super) fn forecast(&self) -> Forecast {
-        let second_master = self.unit.routers.iter().find_map(|router| self.refuse_second_master(router));
+        let second_master = self.group.routers.iter().find_map(|router| self.refuse_second_master(router));
         let refusal = second_master.or_else(|| self.refuse_preemption());
         refusal.or_else(|| self.refuse_preemption_of_unpolled()).unwrap_or(Forecast::Unknown)
     }
@@ -41,10 +41,10 @@ impl<'a> Rejoin<'a> {
     /// Describes why this node would be of no use as a standby, if a health check is the reason.
     pub(super) fn ill_health(&self) -> Option<String> {
         // A node that is merely degraded must be able to end an outage at once.
-        let has_master = self.unit.instances_on(self.local).any(|own| !own.report.no_master);
+        let has_master = self.group.instances_on(self.local).any(|own| !own.report.no_master);
         let is_check = |failure: &&Failure| matches!(failure, Failure::Check(_) | Failure::TrackedProcess(_));
 
-        for Member { report, .. } in self.unit.instances_on(self.local) {
+        for Member { report, .. } in self.group.instances_on(self.local) {
             let failing_checks: Vec<_> = report.unexpected_failures().filter(is_check).collect();
             let obstacle = if report.is(State::Init) {
                 Obstacle::Starting
@@ -120,19 +120,19 @@ impl<'a> Rejoin<'a> {
 
     /// Refuses if this node would preempt a master and serve its clients worse.
     fn refuse_preemption(&self) -> Option<Forecast> {
-        if !self.unit.preempts_on(self.local) {
+        if !self.group.preempts_on(self.local) {
             return None;
         }
 
-        let mut examined_groups = HashSet::new();
-        for &router in &self.unit.routers {
+        let mut examined_sync_groups = HashSet::new();
+        for &router in &self.group.routers {
             let Some(master) = self.preempted_master(router) else { continue };
             let mut moved = vec![router];
             // A preempted master gives up its whole sync group.
-            if let Some(group) = self.topology.sync_group(master)
-                && examined_groups.insert((master.node, &group.name))
+            if let Some(sync_group) = self.topology.sync_group(master)
+                && examined_sync_groups.insert((master.node, &sync_group.name))
             {
-                moved.extend(self.topology.routers_of(master.node, group));
+                moved.extend(self.topology.routers_of(master.node, sync_group));
             }
 
             let found = obstacles(self.topology, &moved, Some(master.node), self.local);
@@ -149,12 +149,12 @@ impl<'a> Rejoin<'a> {
 
     /// Like [`Self::refuse_preemption`], by the adverts of a master that gives no report, as without `nodes`.
     fn refuse_preemption_of_unpolled(&self) -> Option<Forecast> {
-        let outranks_master = self.unit.instances_on(self.local).any(|own| own.report.outranks_master);
-        if !self.unit.preempts_on(self.local) || !outranks_master {
+        let outranks_master = self.group.instances_on(self.local).any(|own| own.report.outranks_master);
+        if !self.group.preempts_on(self.local) || !outranks_master {
             return None;
         }
 
-        for router in &self.unit.routers {
+        for router in &self.group.routers {
             let Some(own) = router.member(self.local) else { continue };
             let Some(master) = own.report.master else { continue };
             if self.peers(router).any(|peer| self.topology.cluster().source(peer) == master) {

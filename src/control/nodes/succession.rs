@@ -8,7 +8,7 @@ use super::forecast::Forecast;
 use super::obstacle::Obstacle;
 use super::purpose::Purpose;
 use super::readiness::obstacles;
-use super::topology::{Topology, Unit};
+use super::topology::{ElectionGroup, Topology};
 
 /// How to take a node out of a split brain. The remaining master does not notice, so it announces nothing by itself.
 pub(crate) const SPLIT_BRAIN_REMEDY: &str = "Run `vrrpd doctor` to find the cause. To leave the VIP to the other node, \
@@ -18,7 +18,7 @@ const DIFFERENCE_REMEDY: &str = "Correct the difference and reload, or use --for
 /// The other nodes as successors for one of this node's instances or sync groups.
 pub(super) struct Succession<'a> {
     topology: &'a Topology<'a>,
-    unit: &'a Unit<'a>,
+    group: &'a ElectionGroup<'a>,
     local: usize,
     /// Whether the command has `--release`.
     release: bool,
@@ -55,23 +55,28 @@ impl PossibleSuccessor<'_> {
 }
 
 impl<'a> Succession<'a> {
-    pub(super) fn new(topology: &'a Topology<'a>, unit: &'a Unit<'a>, local: usize, release: bool) -> Self {
+    pub(super) fn new(
+        topology: &'a Topology<'a>,
+        group: &'a ElectionGroup<'a>,
+        local: usize,
+        release: bool,
+    ) -> Self {
         let cluster = topology.cluster();
         let mut peers = Vec::new();
         for node in cluster.nodes().filter(|node| *node != local) {
-            let is_partner = unit.instances_on(node).next().is_some();
+            let is_partner = group.instances_on(node).next().is_some();
             peers.push(PossibleSuccessor {
                 node,
                 label: cluster.label(node),
                 is_partner,
-                is_electable: is_partner && unit.instances_on(node).all(|member| member.can_win()),
-                obstacles: obstacles(topology, &unit.routers, Some(local), node),
+                is_electable: is_partner && group.instances_on(node).all(|member| member.can_win()),
+                obstacles: obstacles(topology, &group.routers, Some(local), node),
             });
         }
-        Self { topology, unit, local, release, peers }
+        Self { topology, group, local, release, peers }
     }
 
-    /// Judges a handover to any node, or to the node `target`.
+    /// Judges a switchover to any node, or to the node `target`.
     pub(super) fn forecast(&self, target: Option<usize>) -> Forecast {
         if let Some(difference) = self.difference_between_backups() {
             return Forecast::Refused {
@@ -96,7 +101,7 @@ impl<'a> Succession<'a> {
         Purpose::Switchover.blocker(&winner.obstacles).is_none().then_some(winner.label)
     }
 
-    /// Returns why no handover should begin without an operator. Unlike a command, that needs a known successor.
+    /// Returns why no switchover should begin without an operator. Unlike a command, that needs a known successor.
     pub(super) fn refusal(&self) -> Option<String> {
         match self.forecast(None) {
             Forecast::Refused { reason, .. } => Some(reason),
@@ -111,7 +116,7 @@ impl<'a> Succession<'a> {
     fn difference_between_backups(&self) -> Option<&str> {
         for first in self.electable() {
             for second in self.electable().filter(|second| second.node > first.node) {
-                let mut routers = self.unit.routers.iter();
+                let mut routers = self.group.routers.iter();
                 if let Some(found) =
                     routers.find_map(|router| router.incompatibility(first.node, second.node))
                 {
@@ -184,7 +189,7 @@ impl<'a> Succession<'a> {
         }
         // A node that has never answered may run keepalived, which cannot share a lease.
         let have_stopped = self.unknown().all(|peer| self.topology.cluster().has_ever_answered(peer.node));
-        if !have_stopped && !self.unit.instances_on(self.local).any(|own| own.has_lease()) {
+        if !have_stopped && !self.group.instances_on(self.local).any(|own| own.has_lease()) {
             return None;
         }
 
@@ -208,7 +213,7 @@ impl<'a> Succession<'a> {
             return refuse("it is this node", "Name another node");
         };
 
-        if let Some(obstacle) = Purpose::NamedHandover.blocker(&peer.obstacles) {
+        if let Some(obstacle) = Purpose::NamedSwitchover.blocker(&peer.obstacles) {
             if obstacle.is_difference() && peer.is_partner {
                 return Forecast::unfit_successor(label, &obstacle, DIFFERENCE_REMEDY);
             }
@@ -239,7 +244,7 @@ impl<'a> Succession<'a> {
         let mut winners = self.highest(self.electable());
         if self.can_yield() {
             // A node with `nopreempt` ignores a lowered priority unless it is on hold, which its report does not show.
-            winners.extend(self.highest(self.electable().filter(|peer| self.unit.preempts_on(peer.node))));
+            winners.extend(self.highest(self.electable().filter(|peer| self.group.preempts_on(peer.node))));
         }
         self.peers.iter().filter(|peer| winners.contains(&peer.node)).collect()
     }
@@ -248,7 +253,7 @@ impl<'a> Succession<'a> {
     fn highest<'p>(&self, peers: impl Iterator<Item = &'p PossibleSuccessor<'p>>) -> BTreeSet<usize> {
         let nodes: Vec<usize> = peers.map(|peer| peer.node).collect();
         let mut highest = BTreeSet::new();
-        for router in &self.unit.routers {
+        for router in &self.group.routers {
             let candidates: Vec<_> = nodes.iter().filter_map(|node| router.candidate(*node)).collect();
             let priority = candidates.iter().map(|candidate| candidate.report.priority).max();
             for candidate in candidates {
@@ -264,9 +269,12 @@ impl<'a> Succession<'a> {
         let config = self.topology.config(self.local);
         let conditions = YieldConditions {
             release: self.release,
-            preempts: self.unit.preempts_on(self.local),
-            has_owner: self.unit.instances_on(self.local).any(|own| own.report.priority == u8::MAX),
-            has_takeover: self.unit.instances_on(self.local).any(|own| config.has_takeover(&own.report.name)),
+            preempts: self.group.preempts_on(self.local),
+            has_owner: self.group.instances_on(self.local).any(|own| own.report.priority == u8::MAX),
+            has_takeover: self
+                .group
+                .instances_on(self.local)
+                .any(|own| config.has_takeover(&own.report.name)),
         };
         conditions.can_yield()
     }

@@ -14,7 +14,7 @@ use super::progress::{Progress, ProgressReview};
 use super::rejoin::Rejoin;
 use super::report::escape;
 use super::succession::Succession;
-use super::topology::{Topology, Unit};
+use super::topology::{ElectionGroup, Topology};
 use super::view::NodeView;
 
 /// Limit on the instances and sync groups that a refusal names.
@@ -38,7 +38,7 @@ pub enum SwitchoverQuery {
     },
     /// Whether another node has taken over.
     After {
-        /// The sync groups and ungrouped instances that this node has handed over.
+        /// The sync groups and ungrouped instances that this node has moved away.
         moved: Vec<String>,
         /// The value of `--to`.
         to: Option<String>,
@@ -65,7 +65,7 @@ pub enum SwitchoverAnswer {
     UnknownNode(String),
     /// Every node has answered, and those that will win the elections are standbys.
     Verified,
-    /// The reports neither rule out the handover nor show that it will go well.
+    /// The reports neither rule out the switchover nor show that it will go well.
     Unverified,
     /// The answer to [`SwitchoverQuery::After`].
     Progress {
@@ -102,7 +102,7 @@ impl SwitchoverQuery {
         let cluster = Cluster::new(views);
         let Some(local) = cluster.local() else { return SwitchoverAnswer::Unverified };
         let topology = Topology::new(&cluster);
-        let review = SwitchoverReview { topology: &topology, local, units: topology.units(local) };
+        let review = SwitchoverReview { topology: &topology, local, groups: topology.election_groups(local) };
 
         match self {
             Self::Before { names, to, release } => review.before(names, to.as_deref(), *release),
@@ -121,7 +121,7 @@ impl SwitchoverQuery {
 struct SwitchoverReview<'a> {
     topology: &'a Topology<'a>,
     local: usize,
-    units: Vec<Unit<'a>>,
+    groups: Vec<ElectionGroup<'a>>,
 }
 
 impl SwitchoverReview<'_> {
@@ -133,33 +133,33 @@ impl SwitchoverReview<'_> {
             return unknown_node(self.topology.cluster(), name);
         }
 
-        let mut moved = select(&self.units, names);
-        moved.retain(|unit| unit.instances_on(self.local).any(|own| own.is_master()));
+        let mut moved = select(&self.groups, names);
+        moved.retain(|group| group.instances_on(self.local).any(|own| own.is_master()));
         // `--to` runs only if it is verified, and the VRRP process has the best reply if there is nothing to move.
         let is_verified = !moved.is_empty() || target.is_some();
-        conclude(&moved, is_verified, |unit| {
-            Succession::new(self.topology, unit, self.local, release).forecast(target)
+        conclude(&moved, is_verified, |group| {
+            Succession::new(self.topology, group, self.local, release).forecast(target)
         })
     }
 
     fn rejoin(&self, names: &[String], needs_health: bool) -> SwitchoverAnswer {
-        let units = select(&self.units, names);
-        if needs_health && let Some(message) = self.ill_health(&units) {
+        let groups = select(&self.groups, names);
+        if needs_health && let Some(message) = self.ill_health(&groups) {
             return SwitchoverAnswer::Unhealthy(message);
         }
-        conclude(&units, false, |unit| Rejoin::new(self.topology, unit, self.local).forecast())
+        conclude(&groups, false, |group| Rejoin::new(self.topology, group, self.local).forecast())
     }
 
-    /// Returns the refusal for the `units` whose checks fail. If any is in maintenance, the others do not matter.
-    fn ill_health(&self, units: &[&Unit<'_>]) -> Option<String> {
+    /// Returns the refusal for the `groups` whose checks fail. If any is in maintenance, the others do not matter.
+    fn ill_health(&self, groups: &[&ElectionGroup<'_>]) -> Option<String> {
         let is_in_maintenance =
-            |unit: &Unit<'_>| unit.instances_on(self.local).any(|own| own.report.maintenance);
-        let ends_maintenance = units.iter().any(|unit| is_in_maintenance(unit));
+            |group: &ElectionGroup<'_>| group.instances_on(self.local).any(|own| own.report.maintenance);
+        let ends_maintenance = groups.iter().any(|group| is_in_maintenance(group));
 
         let mut lines = Vec::new();
-        for unit in units.iter().filter(|unit| is_in_maintenance(unit) == ends_maintenance) {
-            let reason = Rejoin::new(self.topology, unit, self.local).ill_health();
-            lines.extend(reason.map(|reason| format!("{}: {reason}", unit.name)));
+        for group in groups.iter().filter(|group| is_in_maintenance(group) == ends_maintenance) {
+            let reason = Rejoin::new(self.topology, group, self.local).ill_health();
+            lines.extend(reason.map(|reason| format!("{}: {reason}", group.name)));
         }
         let remedy = if ends_maintenance {
             "This node stays in maintenance. Repair what `vrrpd status` shows and repeat the command, or add --force"
@@ -171,12 +171,13 @@ impl SwitchoverReview<'_> {
 
     fn after(&self, moved: &[String], to: Option<&str>) -> Vec<Progress> {
         let review = ProgressReview::new(self.topology, self.local, self.target(to));
-        let units: HashMap<&str, &Unit<'_>> = self.units.iter().map(|unit| (unit.name, unit)).collect();
+        let groups: HashMap<&str, &ElectionGroup<'_>> =
+            self.groups.iter().map(|group| (group.name, group)).collect();
 
         let mut progress = Vec::new();
         for name in moved {
-            progress.push(match units.get(escape(name).as_str()) {
-                Some(unit) => review.of_unit(unit),
+            progress.push(match groups.get(escape(name).as_str()) {
+                Some(group) => review.of_group(group),
                 None => Progress::Unknown,
             });
         }
@@ -188,7 +189,7 @@ impl SwitchoverReview<'_> {
         if moved.is_empty() {
             return vips;
         }
-        for router in select(&self.units, moved).iter().flat_map(|unit| &unit.routers) {
+        for router in select(&self.groups, moved).iter().flat_map(|group| &group.routers) {
             if let Some(own) = router.member(self.local).filter(|own| own.has_drain() == Some(true))
                 && router.masters().any(|master| master.has_drain() == Some(false))
             {
@@ -203,33 +204,36 @@ impl SwitchoverReview<'_> {
     }
 }
 
-/// Returns the units that `names` select. An empty list selects all.
-pub(super) fn select<'u, 'a>(units: &'u [Unit<'a>], names: &[String]) -> Vec<&'u Unit<'a>> {
+/// Returns the groups that `names` select. An empty list selects all.
+pub(super) fn select<'u, 'a>(
+    groups: &'u [ElectionGroup<'a>],
+    names: &[String],
+) -> Vec<&'u ElectionGroup<'a>> {
     let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
     let mut selected = Vec::new();
-    for unit in units {
-        let has_named_member = unit.routers.iter().any(|router| names.contains(router.name()));
-        if names.is_empty() || names.contains(unit.name) || has_named_member {
-            selected.push(unit);
+    for group in groups {
+        let has_named_member = group.routers.iter().any(|router| names.contains(router.name()));
+        if names.is_empty() || names.contains(group.name) || has_named_member {
+            selected.push(group);
         }
     }
     selected
 }
 
-/// Combines the forecasts for `units`. One refusal stops the whole command.
+/// Combines the forecasts for `groups`. One refusal stops the whole command.
 fn conclude(
-    units: &[&Unit<'_>],
+    groups: &[&ElectionGroup<'_>],
     mut is_verified: bool,
-    forecast: impl Fn(&Unit<'_>) -> Forecast,
+    forecast: impl Fn(&ElectionGroup<'_>) -> Forecast,
 ) -> SwitchoverAnswer {
     let mut lines = Vec::new();
     let mut first_remedy = None;
-    for unit in units {
-        match forecast(unit) {
+    for group in groups {
+        match forecast(group) {
             Forecast::Standby => {}
             Forecast::Unknown => is_verified = false,
             Forecast::Refused { reason, remedy } => {
-                lines.push(format!("{}: {reason}", unit.name));
+                lines.push(format!("{}: {reason}", group.name));
                 first_remedy.get_or_insert(remedy);
             }
         }

@@ -1,7 +1,7 @@
-//! Tests the assessment and the handover queries on reports built from configurations.
+//! Tests the assessment and the switchover queries on reports built from configurations.
 
-mod handover;
 mod reload;
+mod switchover;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -538,7 +538,7 @@ fn a_report_of_this_or_a_later_version_is_read_and_escaped() {
     assert_eq!(findings(&views([Some(report(1, &block(WEB, ""), "master")), Some(other)])), [""; 0]);
 }
 
-/// Returns the answer to a handover of `names`, as the text of a refusal or the name of the variant.
+/// Returns the answer to a switchover of `names`, as the text of a refusal or the name of the variant.
 fn before(views: &[NodeView], names: &[&str], to: Option<&str>, release: bool) -> String {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
     match (SwitchoverQuery::Before { names, to: to.map(str::to_owned), release }).answer(views) {

@@ -25,12 +25,12 @@ pub(super) struct Topology<'a> {
 }
 
 /// A sync group, or an instance that is in none. Its VIPs move together.
-pub(super) struct Unit<'a> {
+pub(super) struct ElectionGroup<'a> {
     pub(super) name: &'a str,
     pub(super) routers: Vec<&'a VirtualRouter<'a>>,
 }
 
-impl<'a> Unit<'a> {
+impl<'a> ElectionGroup<'a> {
     /// Iterates over the instances with which `node` takes part in the elections.
     pub(super) fn instances_on(&self, node: usize) -> impl Iterator<Item = Member<'a>> {
         self.routers.iter().filter_map(move |router| router.candidate(node))
@@ -117,19 +117,22 @@ impl<'a> Topology<'a> {
     }
 
     /// Returns the sync groups and ungrouped instances of `node`.
-    pub(super) fn units(&self, node: usize) -> Vec<Unit<'_>> {
-        let mut units = Vec::new();
-        let mut groups = HashSet::new();
+    pub(super) fn election_groups(&self, node: usize) -> Vec<ElectionGroup<'_>> {
+        let mut groups = Vec::new();
+        let mut sync_groups = HashSet::new();
         for router in self.routers() {
             let Some(member) = router.member(node) else { continue };
-            let Some(group) = self.sync_group(member) else {
-                units.push(Unit { name: &member.report.name, routers: vec![router] });
+            let Some(sync_group) = self.sync_group(member) else {
+                groups.push(ElectionGroup { name: &member.report.name, routers: vec![router] });
                 continue;
             };
-            if groups.insert(&group.name) {
-                units.push(Unit { name: &group.name, routers: self.routers_of(node, group) });
+            if sync_groups.insert(&sync_group.name) {
+                groups.push(ElectionGroup {
+                    name: &sync_group.name,
+                    routers: self.routers_of(node, sync_group),
+                });
             }
         }
-        units
+        groups
     }
 }

@@ -17,27 +17,27 @@ use crate::text::format::reason_text;
 const THRESHOLD: usize = 3;
 const WINDOW: TimeDelta = TimeDelta::minutes(15);
 /// The priority that a master advertises while a command moves its VIPs.
-const HANDOVER_PRIORITY: u8 = 1;
+const SWITCHOVER_PRIORITY: u8 = 1;
 /// Limit on the different reasons that a problem names.
 const MAX_REASONS: usize = 3;
 
 /// The recent unplanned moves to this node, for the sync groups and single instances that have many.
 pub(super) struct Flapping<'a> {
-    units: Vec<Unit<'a>>,
+    groups: Vec<GroupHistory<'a>>,
 }
 
-/// A sync group, or an instance that is in none.
-struct Unit<'a> {
-    group: Option<&'a str>,
+/// The moves of an election group: a sync group, or an instance that is in none.
+struct GroupHistory<'a> {
+    sync_group: Option<&'a str>,
     members: Vec<&'a str>,
     /// Oldest first.
     moves: Vec<Move<'a>>,
 }
 
-/// One time that a unit became MASTER.
+/// One time that an election group became MASTER.
 struct Move<'a> {
     entry: &'a Change,
-    /// The change with which the unit had left MASTER before.
+    /// The change with which the group had left MASTER before.
     departure: Option<&'a Change>,
     /// Whether this node knows by itself that no command or restart has caused the move.
     is_certain: bool,
@@ -46,52 +46,52 @@ struct Move<'a> {
 impl<'a> Flapping<'a> {
     /// Examines the current run of the daemon, so that its restarts do not count.
     pub(super) fn of(cache: &'a StateCache, now: DateTime<Utc>) -> Self {
-        let mut units = Vec::new();
-        let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        let mut groups = Vec::new();
+        let mut sync_groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for instance in &cache.description().instances {
             match &instance.group {
-                Some(group) => groups.entry(group).or_default().push(&instance.name),
-                None => units.extend(Unit::with_many_moves(cache, None, &[&instance.name], now)),
+                Some(sync_group) => sync_groups.entry(sync_group).or_default().push(&instance.name),
+                None => groups.extend(GroupHistory::with_many_moves(cache, None, &[&instance.name], now)),
             }
         }
-        for (group, members) in groups {
-            units.extend(Unit::with_many_moves(cache, Some(group), &members, now));
+        for (sync_group, members) in sync_groups {
+            groups.extend(GroupHistory::with_many_moves(cache, Some(sync_group), &members, now));
         }
-        Self { units }
+        Self { groups }
     }
 
     /// Returns the names of the instances that are flapping according to this node's own evidence.
     pub(super) fn certain_instances(&self) -> HashSet<&'a str> {
         let flapping = self
-            .units
+            .groups
             .iter()
-            .filter(|unit| unit.moves.iter().filter(|one| one.is_certain).count() >= THRESHOLD);
-        flapping.flat_map(|unit| unit.members.iter().copied()).collect()
+            .filter(|group| group.moves.iter().filter(|one| one.is_certain).count() >= THRESHOLD);
+        flapping.flat_map(|group| group.members.iter().copied()).collect()
     }
 
-    /// Returns a problem for each flapping unit that has an instance among `vips`.
+    /// Returns a problem for each flapping group that has an instance among `vips`.
     pub(super) fn problems(&self, vips: &[VipStatus]) -> Vec<Problem> {
-        if self.units.is_empty() {
+        if self.groups.is_empty() {
             return Vec::new();
         }
 
         let by_name: BTreeMap<&str, &VipStatus> = vips.iter().map(|vip| (vip.name.as_str(), vip)).collect();
         let mut problems = Vec::new();
-        for unit in &self.units {
-            let selected: Vec<_> = unit.members.iter().filter_map(|name| by_name.get(name)).collect();
+        for group in &self.groups {
+            let selected: Vec<_> = group.members.iter().filter_map(|name| by_name.get(name)).collect();
             if !selected.is_empty() {
-                problems.extend(unit.problem(selected.iter().any(|vip| vip.is_peer_flapping)));
+                problems.extend(group.problem(selected.iter().any(|vip| vip.is_peer_flapping)));
             }
         }
         problems
     }
 }
 
-impl<'a> Unit<'a> {
-    /// Returns `None` if the unit has too few recent moves to be flapping.
+impl<'a> GroupHistory<'a> {
+    /// Returns `None` if the group has too few recent moves to be flapping.
     fn with_many_moves(
         cache: &'a StateCache,
-        group: Option<&'a str>,
+        sync_group: Option<&'a str>,
         members: &[&'a str],
         now: DateTime<Utc>,
     ) -> Option<Self> {
@@ -110,7 +110,7 @@ impl<'a> Unit<'a> {
         let mut moves = unplanned_moves(&changes);
         // The clock may have been set back.
         moves.retain(|one| (now - one.entry.at.0).abs() < WINDOW);
-        (moves.len() >= THRESHOLD).then(|| Self { group, members: members.to_vec(), moves })
+        (moves.len() >= THRESHOLD).then(|| Self { sync_group, members: members.to_vec(), moves })
     }
 
     fn problem(&self, is_peer_flapping: bool) -> Option<Problem> {
@@ -125,8 +125,8 @@ impl<'a> Unit<'a> {
             }
         }
 
-        let (kind, name) = match self.group {
-            Some(group) => (ObjectKind::SyncGroup, group),
+        let (kind, name) = match self.sync_group {
+            Some(sync_group) => (ObjectKind::SyncGroup, sync_group),
             None => (ObjectKind::Instance, *self.members.first()?),
         };
         let cause = format!(
@@ -158,7 +158,7 @@ impl<'a> Move<'a> {
             (Some(Reason::Fault | Reason::AddressRemoved | Reason::Stalled | Reason::Lease), _) => true,
             (_, Reason::MasterDown(_, Some(_))) => true,
             // The first preemption may be the return of this node after a restart.
-            (Some(_), Reason::Preempted(_, priority)) => priority.get() != HANDOVER_PRIORITY,
+            (Some(_), Reason::Preempted(_, priority)) => priority.get() != SWITCHOVER_PRIORITY,
             _ => false,
         };
         Some(Self { entry, departure, is_certain })
@@ -177,7 +177,7 @@ impl<'a> Move<'a> {
     }
 }
 
-/// Returns the moves among the `changes` of one unit, which are given oldest first.
+/// Returns the moves among the `changes` of one election group, which are given oldest first.
 fn unplanned_moves<'a>(changes: &[&'a Change]) -> Vec<Move<'a>> {
     let mut moves = Vec::new();
     let mut is_master = false;

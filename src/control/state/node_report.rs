@@ -32,7 +32,7 @@ const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
 
 /// What is failing on this node, by the name of the instance that it affects.
 #[derive(Default)]
-struct Failures<'a> {
+struct FailureIndex<'a> {
     failing: HashMap<&'a str, Vec<Failure>>,
     lacks_vips: HashSet<&'a str>,
     cannot_fence: HashSet<&'a str>,
@@ -43,7 +43,7 @@ struct Failures<'a> {
     failed_services: HashSet<&'a str>,
 }
 
-impl<'a> Failures<'a> {
+impl<'a> FailureIndex<'a> {
     fn new(cache: &'a StateCache, now: DateTime<Utc>) -> Self {
         let mut found = Self::default();
         for problem in cache.problems() {
@@ -119,7 +119,7 @@ pub(crate) fn node_report<'a>(
     settings: NodeSettings,
 ) -> NodeReport {
     let now = cache.now().0;
-    let failures = Failures::new(cache, now);
+    let failures = FailureIndex::new(cache, now);
     let server_failures = ServerFailures::new(cache);
     let roles = RoleFailures::new(cache);
     let flapping = Flapping::of(cache, now).certain_instances();

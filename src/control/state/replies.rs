@@ -26,7 +26,7 @@ use crate::api::{
     NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, Verification,
     VipStatus, VirtualServer,
 };
-use crate::nodes::{InstanceReport, NodeReport, NodeView, UnitObservation, escape, local_verdicts, observe};
+use crate::nodes::{GroupObservation, InstanceReport, NodeReport, NodeView, escape, local_verdicts, observe};
 use crate::privacy::{Audience, Client};
 
 impl StateCache {
@@ -160,7 +160,7 @@ impl StateCache {
     }
 
     /// Observes the sync groups and instances that `names` select, or all if there is no name.
-    pub fn observe_units(&self, names: &[String]) -> Vec<UnitObservation> {
+    pub fn observe_groups(&self, names: &[String]) -> Vec<GroupObservation> {
         observe(&self.known_nodes(), &own_instances(self), names)
     }
 

@@ -4,7 +4,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::moves::MoveStatus;
-use vrrpd_control::nodes::{ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
+use vrrpd_control::nodes::{GroupObservation, ReloadQuery, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
     ServerHistory, StatusBatch,
@@ -121,5 +121,5 @@ pub(crate) enum FromControl {
     /// The response to [`ToControl::ReloadQuery`].
     ReloadAnswer(u32, ClusterFacts),
     /// The response to [`ToControl::ObserveVips`]; `None` if the VRRP process does not respond.
-    VipsObserved(u32, Option<Vec<UnitObservation>>),
+    VipsObserved(u32, Option<Vec<GroupObservation>>),
 }

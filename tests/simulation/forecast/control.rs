@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_control::moves::MoveStatus;
-use vrrpd_control::nodes::{NodeReport, NodeView, UnitObservation};
+use vrrpd_control::nodes::{GroupObservation, NodeReport, NodeView};
 use vrrpd_control::{ControlService, Description, InstanceTransition};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
@@ -103,8 +103,8 @@ impl Control {
         self.0.poll_round();
     }
 
-    pub(crate) fn observe(&self, names: &[String]) -> Vec<UnitObservation> {
-        self.0.update(|cache| cache.observe_units(names))
+    pub(crate) fn observe(&self, names: &[String]) -> Vec<GroupObservation> {
+        self.0.update(|cache| cache.observe_groups(names))
     }
 
     pub(crate) fn views(&self) -> Vec<NodeView> {

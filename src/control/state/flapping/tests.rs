@@ -106,7 +106,7 @@ fn the_resignations_of_a_peer_count_only_if_that_peer_is_flapping() {
 }
 
 #[test]
-fn a_peer_that_hands_over_at_priority_1_is_no_sign_of_flapping() {
+fn a_peer_that_switches_over_at_priority_1_is_no_sign_of_flapping() {
     let cycle = [(Master, Reason::Preempted(PEER, Priority::clamped(1))), (Backup, OUTRANKED)];
     assert_eq!(problems(&cache_after(START_AS_BACKUP, &cycle, 5), 60, false), []);
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use vrrpd_control::nodes::{SwitchoverAnswer, UnitObservation};
+use vrrpd_control::nodes::{GroupObservation, SwitchoverAnswer};
 use vrrpd_control::{BusCommand, Outcome, RealServerCommand};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
@@ -58,7 +58,7 @@ pub(crate) enum ChildrenEvent {
     /// What a poll of the other nodes means for the command with this ID.
     SwitchoverAnswer(u32, SwitchoverAnswer),
     /// The answer to the request with this number, for a command that verifies its move.
-    VipsObserved(u32, Option<Vec<UnitObservation>>),
+    VipsObserved(u32, Option<Vec<GroupObservation>>),
     /// Emails from the checker process, or for alerts about other nodes.
     Mails(Vec<Alert>),
     /// A page of the checker process's health problems, and the cursor of the next page.

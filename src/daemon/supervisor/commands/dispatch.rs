@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tracing::info;
 use vrrpd_control::moves::{MoveKind, MoveRecords, MoveRequest, MoveStatus, Moves, Step};
-use vrrpd_control::nodes::{SwitchoverAnswer, SwitchoverQuery, UnitObservation};
+use vrrpd_control::nodes::{GroupObservation, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
@@ -265,8 +265,8 @@ impl Commands {
     }
 
     /// Records the answer to a [`Request::Observe`].
-    pub(crate) fn vips_observed(&mut self, number: u32, units: Option<&[UnitObservation]>) {
-        self.moves.record_observation(kernel::now(), number, units);
+    pub(crate) fn vips_observed(&mut self, number: u32, groups: Option<&[GroupObservation]>) {
+        self.moves.record_observation(kernel::now(), number, groups);
     }
 
     /// Fails the commands that the VRRP process had not answered when it exited.

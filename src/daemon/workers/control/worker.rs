@@ -239,7 +239,10 @@ impl EventLoop<'_> {
             ToControl::SwitchoverQuery(id, query) => {
                 let service = service.clone();
                 self.peer_queries.spawn_local(async move {
-                    FromControl::SwitchoverAnswer(id, control::answer_handover_query(&service, &query).await)
+                    FromControl::SwitchoverAnswer(
+                        id,
+                        control::answer_switchover_query(&service, &query).await,
+                    )
                 });
             }
             ToControl::ReloadQuery(id, query) => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_control::Outcome;
 use vrrpd_control::moves::Step;
-use vrrpd_control::nodes::{SwitchoverAnswer, UnitObservation};
+use vrrpd_control::nodes::{GroupObservation, SwitchoverAnswer};
 use vrrpd_proto::engine::{Engine, OperatorAction, OperatorCommand};
 use vrrpd_proto::track::FailureKind;
 use vrrpd_simulate::lan::HostState;
@@ -110,8 +110,8 @@ impl Cluster {
                 self.daemons[node].control.record(now, peer, Err(ErrorKind::TimedOut.to_string()));
             }
             Task::Observe(number, names) => {
-                let units = self.observation(node, &names);
-                self.daemons[node].moves.record_observation(now, number, units.as_deref());
+                let groups = self.observation(node, &names);
+                self.daemons[node].moves.record_observation(now, number, groups.as_deref());
             }
         }
     }
@@ -194,9 +194,9 @@ impl Cluster {
 
     /// Polls the other nodes first, unless the node's own probe suffices.
     fn observe(&mut self, node: usize, number: u32, names: Vec<String>) {
-        let units = self.observation(node, &names);
-        if !units.iter().flatten().any(UnitObservation::needs_reports) {
-            return self.daemons[node].moves.record_observation(self.lan.now(), number, units.as_deref());
+        let groups = self.observation(node, &names);
+        if !groups.iter().flatten().any(GroupObservation::needs_reports) {
+            return self.daemons[node].moves.record_observation(self.lan.now(), number, groups.as_deref());
         }
 
         if self.poll(node) {
@@ -206,7 +206,7 @@ impl Cluster {
         }
     }
 
-    fn observation(&self, node: usize, names: &[String]) -> Option<Vec<UnitObservation>> {
+    fn observation(&self, node: usize, names: &[String]) -> Option<Vec<GroupObservation>> {
         self.refresh(node).then(|| self.daemons[node].control.observe(names))
     }
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use vrrpd_plan::ClusterFacts;
 
-use crate::nodes::{InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery, UnitObservation};
+use crate::nodes::{GroupObservation, InstanceReport, ReloadQuery, SwitchoverAnswer, SwitchoverQuery};
 use crate::service::ControlService;
 use crate::service::Needs;
 
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
-pub async fn answer_handover_query(service: &ControlService, query: &SwitchoverQuery) -> SwitchoverAnswer {
+pub async fn answer_switchover_query(service: &ControlService, query: &SwitchoverQuery) -> SwitchoverAnswer {
     if matches!(query, SwitchoverQuery::After { moved, .. } if moved.is_empty()) {
         // The poll makes the other nodes fetch the effect of the command.
         service.poll_nodes_briefly().await;
@@ -60,14 +60,14 @@ async fn allow_or_await_adverts(
 
 /// Observes the instances and sync groups that `names` select. It polls the other nodes unless this node's own probes
 /// suffice, and never waits long for a silent node. Returns `None` if the VRRP process does not respond.
-pub async fn observe_vips(service: &ControlService, names: &[String]) -> Option<Vec<UnitObservation>> {
+pub async fn observe_vips(service: &ControlService, names: &[String]) -> Option<Vec<GroupObservation>> {
     let current = async || {
         let is_fresh = service.refresh(Needs::Report, Duration::ZERO).await;
-        is_fresh.then(|| service.cache().observe_units(names))
+        is_fresh.then(|| service.cache().observe_groups(names))
     };
-    let units = current().await?;
-    if !units.iter().any(UnitObservation::needs_reports) || !service.cache().nodes.is_enabled() {
-        return Some(units);
+    let groups = current().await?;
+    if !groups.iter().any(GroupObservation::needs_reports) || !service.cache().nodes.is_enabled() {
+        return Some(groups);
     }
     service.poll_nodes_briefly().await;
     current().await

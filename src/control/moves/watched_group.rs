@@ -9,7 +9,7 @@ use vrrpd_proto::vrrp::AdminState;
 
 use super::kind::MoveKind;
 use crate::api::Timestamp;
-use crate::nodes::{Evidence, Role, UnitObservation};
+use crate::nodes::{Evidence, GroupObservation, Role};
 
 /// Limit on the wait for this node's takeover, which may depend on a lease or on fencing.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(300);
@@ -23,11 +23,11 @@ pub(super) enum Status {
     Unanswered,
     /// This node was about to take over, but has not.
     NotMoved,
-    /// The VIPs have moved again before they were verified, or a reload has removed the unit.
+    /// The VIPs have moved again before they were verified, or a reload has removed the group.
     Lost,
 }
 
-/// What the command does with the unit's VIPs.
+/// What the command does with the group's VIPs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
     Away,
@@ -38,7 +38,7 @@ pub(super) enum Direction {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DrainPhase {
-    /// The unit has not been verified yet, or its command does not wait for a drain.
+    /// The group has not been verified yet, or its command does not wait for a drain.
     None,
     Draining,
     /// The drain had ended at this time.
@@ -46,16 +46,16 @@ enum DrainPhase {
 }
 
 #[derive(Debug)]
-pub(super) struct WatchedUnit {
+pub(super) struct WatchedGroup {
     kind: MoveKind,
     direction: Direction,
-    before: UnitObservation,
+    before: GroupObservation,
     /// Its evidence also includes the failures of the earlier observations since the move.
-    latest: UnitObservation,
+    latest: GroupObservation,
     replied_at: Instant,
-    /// When the unit was first seen on its new master, with its services running.
+    /// When the group was first seen on its new master, with its services running.
     arrived_at: Option<Instant>,
-    /// When the unit was last seen answered.
+    /// When the group was last seen answered.
     answered_at: Option<Instant>,
     /// When the holder's notify scripts were last seen running.
     scripts_seen_at: Option<Instant>,
@@ -65,9 +65,9 @@ pub(super) struct WatchedUnit {
     status: Status,
 }
 
-impl WatchedUnit {
-    /// Returns `None` if there is nothing to verify for the unit.
-    pub(super) fn new(kind: MoveKind, before: UnitObservation, replied_at: Instant) -> Option<Self> {
+impl WatchedGroup {
+    /// Returns `None` if there is nothing to verify for the group.
+    pub(super) fn new(kind: MoveKind, before: GroupObservation, replied_at: Instant) -> Option<Self> {
         let direction = direction(kind, &before)?;
         if direction != Direction::Away && !before.has_probe() {
             return None;
@@ -99,11 +99,11 @@ impl WatchedUnit {
         self.direction
     }
 
-    pub(super) fn before(&self) -> &UnitObservation {
+    pub(super) fn before(&self) -> &GroupObservation {
         &self.before
     }
 
-    pub(super) fn latest(&self) -> &UnitObservation {
+    pub(super) fn latest(&self) -> &GroupObservation {
         &self.latest
     }
 
@@ -117,7 +117,7 @@ impl WatchedUnit {
         self.latest.instances.iter().map(|instance| (instance.name.as_str(), &instance.evidence))
     }
 
-    /// Returns why no node has probed the unit.
+    /// Returns why no node has probed the group.
     pub(super) fn why_unverified(&self) -> String {
         for evidence in self.latest.evidence() {
             if let Evidence::NoObserver(Some(reason)) | Evidence::Awaited(reason) = evidence {
@@ -128,7 +128,7 @@ impl WatchedUnit {
         format!("{nodes} is known to run a `client_probe`")
     }
 
-    /// Keeps watching a unit that has passed, if this node drains its connections. `maintenance on` ends only with the
+    /// Keeps watching a group that has passed, if this node drains its connections. `maintenance on` ends only with the
     /// drain, and the VIP must be answered then.
     pub(super) fn follow_drain(&mut self) {
         if self.kind == MoveKind::MaintenanceOn && self.latest.is_draining && self.drain == DrainPhase::None {
@@ -140,7 +140,7 @@ impl WatchedUnit {
         self.drain == DrainPhase::Draining
     }
 
-    /// Whether the unit waits for a run of this node's probe, which may be a whole interval away.
+    /// Whether the group waits for a run of this node's probe, which may be a whole interval away.
     pub(super) fn needs_run(&self) -> bool {
         let has_early_answer = self.latest.instances.iter().any(|instance| instance.has_early_answer);
         self.status == Status::Open
@@ -157,10 +157,10 @@ impl WatchedUnit {
         )
     }
 
-    /// Takes an observation that was requested `at` that time. It is `None` if the unit no longer exists.
-    pub(super) fn observe(&mut self, at: Instant, observed: Option<&UnitObservation>) {
+    /// Takes an observation that was requested `at` that time. It is `None` if the group no longer exists.
+    pub(super) fn observe(&mut self, at: Instant, observed: Option<&GroupObservation>) {
         let is_after_reply = self.drain != DrainPhase::None;
-        if is_after_reply && observed.is_none_or(|unit| unit.admin != AdminState::Maintenance) {
+        if is_after_reply && observed.is_none_or(|group| group.admin != AdminState::Maintenance) {
             self.status = Status::Dropped;
             return;
         }
@@ -186,7 +186,7 @@ impl WatchedUnit {
         };
     }
 
-    fn record(&mut self, at: Instant, mut observed: UnitObservation) {
+    fn record(&mut self, at: Instant, mut observed: GroupObservation) {
         self.bridge_lost_polls(&mut observed);
 
         self.has_outranked |= observed.outranks_holder == Some(true);
@@ -200,7 +200,7 @@ impl WatchedUnit {
     }
 
     /// Completes `observed` with what the other nodes have reported earlier, so that a lost poll changes no result.
-    fn bridge_lost_polls(&self, observed: &mut UnitObservation) {
+    fn bridge_lost_polls(&self, observed: &mut GroupObservation) {
         let has_lost_peer = self.before.has_peer_probe && !observed.has_peer_probe;
         if has_lost_peer && self.answered_at.is_none() {
             await_lost_observer(observed);
@@ -259,10 +259,10 @@ impl WatchedUnit {
     }
 
     fn status_before_takeover(&self, at: Instant) -> Status {
-        let unit = &self.latest;
-        let is_blocked = unit.role == Role::Ineligible
-            || unit.admin != AdminState::Ordinary
-            || unit.outranks_holder == Some(false);
+        let group = &self.latest;
+        let is_blocked = group.role == Role::Ineligible
+            || group.admin != AdminState::Ordinary
+            || group.outranks_holder == Some(false);
         if is_blocked && !self.has_outranked {
             Status::Dropped
         } else if is_blocked || at >= self.replied_at + TAKEOVER_TIMEOUT {
@@ -273,8 +273,8 @@ impl WatchedUnit {
     }
 }
 
-/// Returns `None` if the command changes the unit's administrative state without moving its VIPs.
-fn direction(kind: MoveKind, before: &UnitObservation) -> Option<Direction> {
+/// Returns `None` if the command changes the group's administrative state without moving its VIPs.
+fn direction(kind: MoveKind, before: &GroupObservation) -> Option<Direction> {
     let is_master = before.role.is_master();
     match kind {
         MoveKind::Switchover | MoveKind::MaintenanceOn | MoveKind::Failover if is_master => {
@@ -298,7 +298,7 @@ fn direction(kind: MoveKind, before: &UnitObservation) -> Option<Direction> {
 }
 
 /// Waits for a node that has had a probe, but does not answer the polls at the moment.
-fn await_lost_observer(observed: &mut UnitObservation) {
+fn await_lost_observer(observed: &mut GroupObservation) {
     for instance in &mut observed.instances {
         if let Evidence::NoObserver(Some(reason)) = &instance.evidence {
             instance.evidence = Evidence::Awaited(reason.clone());
@@ -307,7 +307,7 @@ fn await_lost_observer(observed: &mut UnitObservation) {
 }
 
 /// A failure stands until a success, so that a lost poll cannot turn it into an unverified move.
-fn keep_earlier_failures(observed: &mut UnitObservation, earlier: &UnitObservation) {
+fn keep_earlier_failures(observed: &mut GroupObservation, earlier: &GroupObservation) {
     for (instance, earlier) in observed.instances.iter_mut().zip(&earlier.instances) {
         let has_result = matches!(instance.evidence, Evidence::Answered { .. } | Evidence::Unanswered { .. });
         let had_failure = matches!(earlier.evidence, Evidence::Unanswered { .. });

@@ -1,9 +1,9 @@
-//! Tests of the checks before a handover, and before a node leaves maintenance.
+//! Tests of the checks before a switchover, and before a node leaves maintenance.
 
 use super::*;
 
 #[test]
-fn a_handover_to_a_named_node_needs_that_node_to_be_the_healthy_winner() {
+fn a_switchover_to_a_named_node_needs_that_node_to_be_the_healthy_winner() {
     for (states, to, expected) in [
         ("master, backup, backup", "lb2", "Verified"),
         ("master, fault a, backup", "192.0.2.3", "Verified"),
@@ -20,7 +20,7 @@ fn a_handover_to_a_named_node_needs_that_node_to_be_the_healthy_winner() {
 }
 
 #[test]
-fn a_backup_with_nopreempt_wins_a_handover_only_if_the_vip_is_released() {
+fn a_backup_with_nopreempt_wins_a_switchover_only_if_the_vip_is_released() {
     let nodes = [(1, "", "master"), (2, "nopreempt", "backup"), (3, "", "backup a")];
     let views = views(nodes.map(|(number, lines, state)| Some(report(number, &block(WEB, lines), state))));
     for (to, expected) in [(None, "lb3 is next in the election"), (Some("lb2"), "Add --release")] {
@@ -30,7 +30,7 @@ fn a_backup_with_nopreempt_wins_a_handover_only_if_the_vip_is_released() {
 }
 
 #[test]
-fn a_handover_is_refused_if_the_next_master_is_known_to_be_worse() {
+fn a_switchover_is_refused_if_the_next_master_is_known_to_be_worse() {
     for (states, expected) in [
         ("master, backup", "Verified"),
         ("master a, backup a", "Verified"),
@@ -59,7 +59,7 @@ fn a_handover_is_refused_if_the_next_master_is_known_to_be_worse() {
 }
 
 #[test]
-fn a_handover_is_refused_if_the_other_nodes_exchange_no_adverts() {
+fn a_switchover_is_refused_if_the_other_nodes_exchange_no_adverts() {
     let node = |number, peers, state| {
         let lines = format!("unicast_src_ip 10.0.0.{number}\nunicast_peer {{\n{peers}\n}}");
         Some(report(number, &block(WEB, &lines), state))
@@ -76,7 +76,7 @@ fn a_handover_is_refused_if_the_other_nodes_exchange_no_adverts() {
 }
 
 #[test]
-fn a_handover_is_refused_if_the_next_master_lacks_a_vip() {
+fn a_switchover_is_refused_if_the_next_master_lacks_a_vip() {
     for (second, third, expected) in [
         ("100", "100 101", "web: lb2 would take over, but the configuration of lb2 lacks 192.0.2.101\n"),
         ("102", "100 101", "lb2 lacks 192.0.2.100, 192.0.2.101\n"),
@@ -94,7 +94,7 @@ fn a_handover_is_refused_if_the_next_master_lacks_a_vip() {
 }
 
 #[test]
-fn a_comment_allows_a_handover_to_a_node_with_fewer_vips() {
+fn a_comment_allows_a_switchover_to_a_node_with_fewer_vips() {
     let mut views = with_vips(&[("100 101", "master"), ("100", "backup +from1")]);
     edit_local(&mut views[0].contact, |report| {
         report.settings.allowed_lints.allow("addresses-differ", "web");
@@ -103,7 +103,7 @@ fn a_comment_allows_a_handover_to_a_node_with_fewer_vips() {
 }
 
 #[test]
-fn a_forced_handover_names_the_vips_that_it_has_dropped() {
+fn a_forced_switchover_names_the_vips_that_it_has_dropped() {
     let query = SwitchoverQuery::After { moved: vec!["web".to_owned()], to: None, peers: Vec::new() };
     let views = with_vips(&[("100 101", "backup +from2"), ("100", "master")]);
     let progress = format!("{:?}", query.answer(&views));
@@ -111,7 +111,7 @@ fn a_forced_handover_names_the_vips_that_it_has_dropped() {
 }
 
 #[test]
-fn a_handover_is_refused_if_the_next_master_sends_no_adverts_to_this_node() {
+fn a_switchover_is_refused_if_the_next_master_sends_no_adverts_to_this_node() {
     let unicast = |own: u8, peer: u8| {
         block(WEB, &format!("unicast_src_ip 10.0.0.{own}\nunicast_peer {{\n10.0.0.{peer}\n}}"))
     };
@@ -179,7 +179,7 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
 }
 
 #[test]
-fn a_missing_member_does_not_prevent_a_handover_that_keeps_its_vip() {
+fn a_missing_member_does_not_prevent_a_switchover_that_keeps_its_vip() {
     let db = block(("db", 52, "192.0.2.101"), "");
     for (second, third) in [(grouped(), block(WEB, "")), (block(WEB, ""), db)] {
         let reports =
@@ -205,13 +205,13 @@ fn leaving_maintenance_is_refused_beside_a_node_that_holds_a_separate_election()
 }
 
 #[test]
-fn rejected_adverts_take_precedence_over_reports_from_before_a_handover() {
+fn rejected_adverts_take_precedence_over_reports_from_before_a_switchover() {
     let views = cluster("backup maintenance +from3 +rejects, master, backup +from2");
     assert_eq!(Assessment::of(&views).vips[0].holder.as_deref(), Some("lb3"));
 }
 
 #[test]
-fn a_handover_considers_the_node_that_has_the_vip_under_another_vrid() {
+fn a_switchover_considers_the_node_that_has_the_vip_under_another_vrid() {
     for (peers, expected) in [
         (&[(61, "backup maintenance")][..], "web: no other node can take over: web differs: VIP"),
         (&[(61, "fault a"), (51, "backup maintenance")], "web: no other node can take over: lb3 is in"),
