@@ -1,4 +1,7 @@
 //! Finds the virtual servers that one node has and another lacks.
+//!
+//! The lint `servers-differ` compares blocks by name, and reports any difference. This module compares the traffic that
+//! they receive, so that renaming a group or adding a real server does not prevent a move.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -61,6 +64,7 @@ enum Traffic {
 }
 
 impl Traffic {
+    /// Parses one of [`ServerSettings::services`]. The reports of other nodes have only this text.
     fn parse(name: &str) -> Option<Self> {
         match name.split_once(' ')? {
             ("fwmark", _) => Some(Self::FirewallMark),
