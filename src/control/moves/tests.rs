@@ -266,8 +266,9 @@ fn a_verification_without_any_result_takes_as_long_as_notify_drain_expects() {
     for acts_on_master in [false, true] {
         let before = GroupObservation { acts_on_master, ..group("lb1", '+') };
         let (second, _) = run(begin(MoveKind::Switchover, vec![before]), |_| vec![on_hold('?')]);
-        let expected = ClientProbeMonitor::longest_verification(ClientProbeTiming::default(), acts_on_master);
-        assert_eq!(second, expected.as_secs());
+        let mut monitor = ClientProbeMonitor::new(Instant::ZERO, ClientProbeTiming::default());
+        monitor.set_acts_on_master(acts_on_master);
+        assert_eq!(second, monitor.longest_verification().as_secs());
     }
 }
 

@@ -460,10 +460,16 @@ impl StateWriter {
         self.store(self.scripts.get(&id), MAX_SCRIPTS * RECORD_WORDS + 1, is_delayed.into());
     }
 
-    /// Returns the instances and sync groups whose `notify_drain` is recorded as waiting for a client probe.
-    pub(crate) fn delayed_drain_scripts(&self) -> Vec<InstanceId> {
+    /// Returns the instances and sync groups whose `notify_drain` is recorded as waiting for a client probe, and clears
+    /// those records. A drain that continues is recorded again.
+    pub(crate) fn take_delayed_drain_scripts(&self) -> Vec<InstanceId> {
         let keys = self.records().delayed_drain_scripts;
-        self.scripts.keys().copied().filter(|id| keys.contains(&self.key_of(*id))).collect()
+        let ids: Vec<_> =
+            self.scripts.keys().copied().filter(|id| keys.contains(&self.key_of(*id))).collect();
+        for id in &ids {
+            self.record_delayed_drain_script(*id, false);
+        }
+        ids
     }
 
     /// Whether the state file has a record for this instance or sync group.

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
-use super::masters::AdvertSender;
+use super::mac_table::AdvertSender;
+use super::probes::ProbeReport;
 use super::signal::{OutgoingSignal, Signal};
+use super::status::DrainProgress;
 use super::target::DrainTarget;
 use super::warning::DrainWarning;
 use crate::vrrp::{Hiccup, InstanceId};
@@ -19,7 +21,19 @@ pub(crate) enum DrainEffect {
     Count(Vec<CountTarget>),
     /// Keep the hiccup for status output.
     Record(InstanceId, Hiccup),
+    /// Store this for the next VRRP process. `None` if the instance no longer drains.
+    Save(InstanceId, Option<DrainProgress>),
     Instance(InstanceId, InstanceEffect),
+}
+
+/// Matches a [`DrainAction`] with its result, which can arrive after a later action has replaced it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RequestId(u32);
+
+impl RequestId {
+    pub(super) fn next(self) -> Self {
+        Self(self.0.wrapping_add(1))
+    }
 }
 
 /// What the drains request from an instance.
@@ -47,6 +61,7 @@ pub enum DrainAction {
     /// Forward the segments of unknown connections until the given time. The instance's later actions must wait for the
     /// rules. The result is [`DrainEvent::Forwarding`] or [`DrainEvent::NotForwarding`].
     Forward {
+        request: RequestId,
         target: Arc<DrainTarget>,
         to: MacAddr,
         /// Whether a previous VRRP process has installed the rules.
@@ -58,14 +73,17 @@ pub enum DrainAction {
     /// Drop the segments of unknown connections until the given time, [`Self::Forward`] or [`Self::StopForwarding`]. The
     /// instance's later actions must wait for the rules. The results are those of [`Self::Forward`].
     Withhold {
+        request: RequestId,
         target: Arc<DrainTarget>,
         until: Instant,
     },
     /// Forward the segments that the rules have been dropping; see [`DrainEvent::Forwarding`].
     ConfirmForwarding,
     StopForwarding,
-    /// Accept the TCP and ICMP packets that arrive for the VIPs until the given time, without holding the VIPs.
+    /// Accept the TCP and ICMP packets that arrive for the VIPs until the given time, without holding the VIPs. A
+    /// failure is reported as [`DrainEvent::NotKept`].
     Keep {
+        request: RequestId,
         target: Arc<DrainTarget>,
         until: Instant,
     },
@@ -107,22 +125,22 @@ pub enum DrainEvent {
     Supported(KernelSupport),
     /// The result of `Action::CountConnections`. It is empty if the connections cannot be listed.
     Counted(Vec<ConnectionCount>),
-    /// The rules of the [`DrainAction::Forward`] with this `until` are installed.
+    /// The rules of a [`DrainAction::Forward`] or [`DrainAction::Withhold`] are installed.
     Forwarding {
         instance: InstanceId,
-        until: Instant,
+        request: RequestId,
         /// Whether they drop the segments until [`DrainAction::ConfirmForwarding`], as those of a gateway do.
         needs_confirmation: bool,
     },
-    /// The [`DrainAction::Forward`] with this `until` has failed, or has been undone.
+    /// Such a request has failed, or has been undone.
     NotForwarding {
         instance: InstanceId,
-        until: Instant,
+        request: RequestId,
     },
-    /// The [`DrainAction::Keep`] with this `until` has failed.
+    /// A [`DrainAction::Keep`] has failed.
     NotKept {
         instance: InstanceId,
-        until: Instant,
+        request: RequestId,
     },
     /// A signal for this host has arrived on the interface.
     Signal(IfIndex, Signal),
@@ -132,6 +150,9 @@ pub enum DrainEvent {
     AdvertsUnsent(Vec<InstanceId>),
     /// The node that has taken over these VIPs reports that it does not have `drain_connections`.
     SuccessorLacksKeyword(Vec<IpAddr>),
+    /// The state of all client probes. It is needed at the start, and at each change while
+    /// `EngineView::needs_probe_reports` holds.
+    ClientProbes(Vec<ProbeReport>),
     /// The shutdown must not wait for drains. They end at once, and no other begins.
     Abort,
 }

@@ -1,95 +1,135 @@
-//! Decides whether a master that has released its VIPs drains its connections or resets them.
+//! Decides whether a node that has left MASTER drains its connections or resets them.
 
-use vrrpd_model::units::Instant;
+use std::time::Duration;
 
 use super::grace::Health;
-use crate::vrrp::{Election, Handover, Reason, State, SwitchoverRole};
+use crate::vrrp::{Election, Handover, LeaveCause, Left, MovePurpose, SwitchoverRole};
 
-/// The state of a master just before an event, which the election forgets when it leaves MASTER.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Tenure {
-    was_stalled: bool,
-    handover: Option<Handover>,
-}
+/// How long after the end of the longest skew time the first advert of a busy successor may arrive.
+const SUCCESSOR_DELAY: Duration = Duration::from_millis(250);
 
-/// The condition of an instance and its sync group when it leaves MASTER.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Condition {
-    /// Whether a tracked object lowers the priority of any member, even if it is recovering.
-    is_degraded: bool,
-    health: Health,
-}
-
-/// What happens to the connections of a former master.
+/// What happens to the connections of an old master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Departure {
-    /// Another node is MASTER already.
-    Drain,
-    /// The instance has sent priority 0. It drains, but resets its connections if no successor advertises.
-    /// `has_waited` is set if `fast_handover` has already waited as long as a shutdown allows.
-    DrainIfSucceeded {
-        has_waited: bool,
-    },
-    /// The instance has failed or was stalled. It drains if it is healthy at the end of the grace period.
-    Grace(Health),
+    /// Another node is MASTER already. The connections are drained.
+    Succeeded,
+    /// The instance has sent priority 0. It drains, but resets its connections unless a successor advertises within
+    /// this time.
+    Resigned(Duration),
+    /// The instance has failed or was stalled, and may take the VIPs back. It drains if it is healthy at the end of the
+    /// grace period.
+    Failed { health: Health, has_successor: bool },
+    /// The connections cannot continue, or the operator does not want them to.
     Reset,
 }
 
-impl Condition {
-    pub(crate) fn add_member(&mut self, has_penalty: bool, health: Health) {
+/// The condition of an instance's election group when the instance leaves MASTER.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct GroupCondition {
+    /// Whether a tracked object lowers the priority of any member, even if it is recovering.
+    is_degraded: bool,
+    /// That of the worst member.
+    health: Health,
+    /// A successor takes over all members together, after the longest of their skew times.
+    successor_wait: Duration,
+}
+
+/// How a [`LeaveCause`] bears on the connections.
+enum Outlook {
+    /// They cannot continue, or the operator does not want them to.
+    Lost,
+    /// The node has failed, but may recover.
+    Failure,
+    /// The node was told to leave. Its service may have been told to stop listening, so a failing check means nothing.
+    Command,
+    /// The node has lost an election. That is a failure if a tracked object has lowered its priority.
+    Election,
+}
+
+impl GroupCondition {
+    pub(crate) fn add_member(&mut self, member: &Election, has_penalty: bool, health: Health) {
         self.is_degraded |= has_penalty;
         self.health = self.health.max(health);
+        self.successor_wait = self.successor_wait.max(member.successor_wait());
     }
 }
 
-impl Tenure {
-    /// Returns `None` unless the instance is MASTER.
-    pub(crate) fn of(election: &Election, now: Instant) -> Option<Self> {
-        let tenure = Self { was_stalled: election.is_stalled(now), handover: election.handover() };
-        election.is_master().then_some(tenure)
-    }
+impl Departure {
+    /// `has_successor` is set if the instance now follows another master.
+    pub(crate) fn after(left: Left, group: GroupCondition, has_successor: bool) -> Self {
+        let has_failed = match outlook(left) {
+            Outlook::Lost => return Self::Reset,
+            Outlook::Failure => true,
+            Outlook::Command => left.was_stalled,
+            Outlook::Election => left.was_stalled || group.is_degraded,
+        };
 
-    /// Classifies the event that has made `election` leave MASTER. `has_resigned` is set if it has sent priority 0 in
-    /// that event.
-    pub(crate) fn departure(
-        self,
-        election: &Election,
-        has_resigned: bool,
-        condition: Condition,
-    ) -> Departure {
-        if self.is_final(election, has_resigned) {
-            return Departure::Reset;
-        }
-        if self.has_failed(election, condition) {
-            let health = condition.health;
-            return if health == Health::Lost { Departure::Reset } else { Departure::Grace(health) };
-        }
-
-        let has_waited = self.handover.is_some_and(|handover| !handover.is_overlapping());
-        if has_resigned || has_waited { Departure::DrainIfSucceeded { has_waited } } else { Departure::Drain }
-    }
-
-    /// Whether the connections cannot continue, or the operator does not want them to.
-    fn is_final(self, election: &Election, has_resigned: bool) -> bool {
-        match (election.reason(), election.switchover_role()) {
-            // A successor of a stalled master would not learn that it drains.
-            (Reason::Stop, _) => self.was_stalled,
-            (Reason::AddressRemoved | Reason::Services | Reason::Lease, _) => true,
-            // Another member of the sync group has lost a VIP or a route.
-            (Reason::Group, _) if has_resigned => true,
-            (_, SwitchoverRole::Leaving { is_release, .. }) => is_release,
-            // `maintenance on --force --release` takes effect without a switchover.
-            (Reason::Maintenance, _) => true,
-            _ => false,
+        if has_failed && group.health == Health::Lost {
+            Self::Reset
+        } else if has_failed {
+            Self::Failed { health: group.health, has_successor }
+        } else if left.has_waited {
+            // `fast_handover` has already waited as long as a shutdown allows.
+            Self::Resigned(group.successor_wait.saturating_sub(Handover::MAX_WAIT_AT_STOP) + SUCCESSOR_DELAY)
+        } else if left.has_resigned {
+            Self::Resigned(group.successor_wait + SUCCESSOR_DELAY)
+        } else {
+            Self::Succeeded
         }
     }
+}
 
-    fn has_failed(self, election: &Election, condition: Condition) -> bool {
-        if self.was_stalled || election.reason() == Reason::Stalled || election.state() == State::Fault {
-            return true;
+fn outlook(left: Left) -> Outlook {
+    let is_moving = matches!(left.role, SwitchoverRole::Leaving { .. });
+    let is_release = matches!(left.role, SwitchoverRole::Leaving { is_release: true, .. });
+
+    match left.cause {
+        // The successor of a stalled master would not learn that it drains.
+        LeaveCause::Shutdown if left.was_stalled => Outlook::Lost,
+        LeaveCause::Shutdown => Outlook::Command,
+
+        LeaveCause::ResourceRemoved | LeaveCause::ServicesFailed | LeaveCause::LeaseEnded => Outlook::Lost,
+        LeaveCause::GroupResigned if left.has_resigned => Outlook::Lost,
+
+        LeaveCause::Fault | LeaveCause::Stalled(_) if is_release => Outlook::Lost,
+        LeaveCause::Fault | LeaveCause::Stalled(_) => Outlook::Failure,
+
+        // `maintenance on --force --release` takes effect without a switchover.
+        LeaveCause::Maintenance if !is_moving => Outlook::Lost,
+
+        LeaveCause::Maintenance
+        | LeaveCause::Outranked(_)
+        | LeaveCause::Succeeded(_)
+        | LeaveCause::Released
+        | LeaveCause::LeaseRequested(_)
+        | LeaveCause::GroupResigned
+        | LeaveCause::GroupLeft => {
+            if is_release {
+                Outlook::Lost
+            } else if is_moving {
+                Outlook::Command
+            } else {
+                Outlook::Election
+            }
         }
-        let is_commanded = election.reason() == Reason::Stop
-            || matches!(election.switchover_role(), SwitchoverRole::Leaving { .. });
-        condition.is_degraded && !is_commanded
+    }
+}
+
+/// Whether a failure of a tracked object, which could turn out to be a hiccup, may have made the instance leave MASTER.
+pub(crate) fn may_follow_failure(left: Left) -> bool {
+    match left.cause {
+        LeaveCause::Fault
+        | LeaveCause::Outranked(_)
+        | LeaveCause::LeaseRequested(_)
+        | LeaveCause::GroupResigned => true,
+        LeaveCause::GroupLeft => left.role.purpose() != Some(MovePurpose::Failover),
+        LeaveCause::Shutdown
+        | LeaveCause::Maintenance
+        | LeaveCause::Succeeded(_)
+        | LeaveCause::Released
+        | LeaveCause::Stalled(_)
+        | LeaveCause::LeaseEnded
+        | LeaveCause::ServicesFailed
+        | LeaveCause::ResourceRemoved => false,
     }
 }

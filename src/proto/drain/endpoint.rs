@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Vrid};
 
-use super::signal::{OutgoingSignal, Signal, SignalKind};
+use super::signal::{Cookie, OutgoingSignal, Signal, SignalKind};
 use crate::track::Link;
 use crate::vrrp::Election;
 
@@ -31,7 +31,7 @@ impl Endpoint {
         self.interface
     }
 
-    pub(super) fn signal(self, to: MacAddr, cookie: u32, kind: SignalKind) -> OutgoingSignal {
+    pub(super) fn signal(self, to: MacAddr, cookie: Cookie, kind: SignalKind) -> OutgoingSignal {
         let Self { interface, mac: sender, address: source, family, vrid } = self;
         let signal = Signal { sender, source, family, vrid, query_family: family, cookie, kind };
         OutgoingSignal { interface, to, signal }
@@ -41,7 +41,7 @@ impl Endpoint {
     pub(super) fn query(
         self,
         to: MacAddr,
-        cookie: u32,
+        cookie: Cookie,
         family: Family,
         has_egress_hook: bool,
     ) -> OutgoingSignal {
@@ -49,14 +49,14 @@ impl Endpoint {
     }
 
     /// Returns an inquiry, which takes the path of a query.
-    pub(super) fn inquiry(self, to: MacAddr, cookie: u32) -> OutgoingSignal {
+    pub(super) fn inquiry(self, to: MacAddr, cookie: Cookie) -> OutgoingSignal {
         self.signal_like_segment(to, cookie, self.family, SignalKind::Inquiry)
     }
 
     fn signal_like_segment(
         self,
         to: MacAddr,
-        cookie: u32,
+        cookie: Cookie,
         family: Family,
         kind: SignalKind,
     ) -> OutgoingSignal {

@@ -1,30 +1,29 @@
-//! The new master's part: it forwards for as long as its predecessor answers that it drains.
+//! One forwarding of a new master. It lasts for as long as the predecessor answers that it drains.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::units::{Family, Instant, MacAddr};
 
-use super::action::{DrainAction, DrainEffect};
+use super::action::{DrainAction, DrainEffect, RequestId};
 use super::settings::DrainSettings;
-use super::signal::{Signal, SignalKind};
+use super::signal::{Cookie, Signal, SignalKind};
 use super::status::DrainStatus;
-use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
+use super::timing::{
+    ANSWER_TIMEOUT, MAX_RETRY_INTERVAL, MIN_RETRY_INTERVAL, QUERY_INTERVAL, SILENCE_TIMEOUT,
+};
+use crate::vrrp::{Hiccup, HiccupCause};
 
-/// How long a master forwards without an answer. That covers a restart of the predecessor's VRRP process, and ends
-/// before a client's retransmission at 3 s.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_millis(2500);
-/// The time from an answer to the next query. Together with one retry, it leaves 2 s of [`ANSWER_TIMEOUT`] for a hiccup.
-pub(super) const QUERY_INTERVAL: Duration = Duration::from_millis(300);
-/// The limits on the time after which an unanswered query is repeated. A predecessor answers only when it has left
-/// MASTER, which `fast_handover` delays by some milliseconds.
-const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(20);
-const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(150);
-
-/// For how long after a silent master's last advert its successor forwards without an answer. A client's retransmission
-/// at about 3 s then gets its reset.
-pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_millis(2800);
+/// How a forwarding has come about.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Origin {
+    /// This node has become MASTER. If it `was_draining`, it probably has connections already.
+    Takeover { was_draining: bool },
+    /// This node has stayed MASTER against a rival, which had not received its adverts from this time on.
+    Rival { unheard_since: Option<Instant> },
+    /// A previous VRRP process has installed the rules, which last until this time.
+    Resumed { until: Instant },
+}
 
 /// The node to which a master forwards.
 #[derive(Clone, Copy, Debug)]
@@ -54,6 +53,8 @@ impl Destination {
 #[derive(Debug)]
 pub(super) struct Forwarding {
     settings: DrainSettings,
+    request: RequestId,
+    cookie: Cookie,
     to: Destination,
     until: Instant,
     /// One for each family of the VIPs.
@@ -82,12 +83,14 @@ impl Forwarding {
     pub(super) fn begin(
         now: Instant,
         settings: DrainSettings,
+        request: RequestId,
         to: Destination,
-        until: Instant,
-        was_draining: bool,
+        origin: Origin,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let (target, is_resumed) = (settings.target().clone(), to.address.is_none());
+        let until = if let Origin::Resumed { until } = origin { until } else { now + settings.time() };
+        let target = settings.target().clone();
+
         let mut queries = Vec::new();
         for family in [Family::V4, Family::V6] {
             if target.vips().iter().any(|vip| Family::of(*vip) == family) {
@@ -95,15 +98,21 @@ impl Forwarding {
             }
         }
 
+        let is_resumed = matches!(origin, Origin::Resumed { .. });
+        let was_draining = matches!(origin, Origin::Takeover { was_draining: true });
         out.push(settings.action(DrainAction::Forward {
+            request,
             target,
             to: to.mac,
             is_resumed,
             until,
             was_draining,
         }));
+
         Self {
             settings,
+            request,
+            cookie: Cookie::from_clock(until),
             to,
             until,
             queries,
@@ -111,7 +120,7 @@ impl Forwarding {
             needs_confirmation: false,
             is_answered: false,
             has_logged_stray_answer: false,
-            unheard_since: None,
+            unheard_since: if let Origin::Rival { unheard_since } = origin { unheard_since } else { None },
         }
     }
 
@@ -124,16 +133,12 @@ impl Forwarding {
     /// Ends a forwarding that the host cannot perform, and has logged. The predecessor need not drain then.
     pub(super) fn fail(self, out: &mut Vec<DrainEffect>) {
         out.push(self.settings.action(DrainAction::StopForwarding));
-        let signal = self.settings.endpoint().signal(self.to.mac, self.cookie(), SignalKind::CannotForward);
+        let signal = self.settings.endpoint().signal(self.to.mac, self.cookie, SignalKind::CannotForward);
         out.push(self.settings.action(DrainAction::Signal(signal)));
     }
 
-    pub(super) fn record_unheard_since(&mut self, since: Option<Instant>) {
-        self.unheard_since = since;
-    }
-
-    pub(super) fn id(&self) -> InstanceId {
-        self.settings.id()
+    pub(super) fn request(&self) -> RequestId {
+        self.request
     }
 
     pub(super) fn has_rules(&self) -> bool {
@@ -144,13 +149,8 @@ impl Forwarding {
         self.to.silent_since.is_some()
     }
 
-    pub(super) fn until(&self) -> Instant {
-        self.until
-    }
-
-    /// The lower bits of the clock differ for each forwarding, and other hosts do not know them.
-    pub(super) fn cookie(&self) -> u32 {
-        self.until.as_nanos() as u32
+    pub(super) fn cookie(&self) -> Cookie {
+        self.cookie
     }
 
     pub(super) fn record_rules(&mut self, now: Instant, needs_confirmation: bool) {
@@ -199,7 +199,10 @@ impl Forwarding {
         out: &mut Vec<DrainEffect>,
     ) {
         if let Some(address) = self.to.address {
-            out.push(DrainEffect::Record(self.id(), Hiccup::new(since, now.since(since), cause(address))));
+            out.push(DrainEffect::Record(
+                self.settings.id(),
+                Hiccup::new(since, now.since(since), cause(address)),
+            ));
         }
     }
 
@@ -265,9 +268,9 @@ impl Forwarding {
     }
 
     pub(super) fn query_if_due(&mut self, now: Instant, has_egress_hook: bool, out: &mut Vec<DrainEffect>) {
-        let cookie = self.cookie();
         for queries in self.queries.iter_mut().filter(|queries| queries.next_at <= now) {
-            let query = self.settings.endpoint().query(self.to.mac, cookie, queries.family, has_egress_hook);
+            let query =
+                self.settings.endpoint().query(self.to.mac, self.cookie, queries.family, has_egress_hook);
             out.push(self.settings.action(DrainAction::Signal(query)));
             queries.next_at =
                 now + now.since(queries.confirmed_at).clamp(MIN_RETRY_INTERVAL, MAX_RETRY_INTERVAL);

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// How long a failing node keeps its connections. That makes a short advert interval as tolerant as the default one.
-pub const GRACE_PERIOD: Duration = Duration::from_secs(3);
+use super::timing::GRACE_PERIOD;
 
 /// Whether a node can serve its connections. A greater value is worse.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +33,7 @@ impl Grace {
         Self { until: now + GRACE_PERIOD, health, since: now }
     }
 
-    /// For a drain that a previous VRRP process has begun, perhaps after a failure. Until the tracked objects have
+    /// For a drain that a previous VRRP process has begun after a failure. Until the tracked objects have
     /// reported, any of them may seem to have failed.
     pub(super) fn resume(now: Instant) -> Self {
         Self { until: now, health: Health::Healthy, since: now }

@@ -5,36 +5,53 @@
 //! predecessor. It begins when it takes over, and continues only while the predecessor confirms its drain by a [`Signal`].
 //!
 //! A failure may be a hiccup, so both parts begin then too, but end after about 3 s unless the old master has recovered.
+//!
+//! | Question | Module |
+//! |--|--|
+//! | Does a node that leaves MASTER drain, or reset its connections? | `departure` |
+//! | What ends a drain, and are the connections reset then? | `drain`, `old_master`, `grace` |
+//! | When does a master forward, drop or refuse the segments of unknown connections? | `new_master` |
+//! | When does `notify_drain` run? | `notice` |
+//! | How long does each step take? | `timing` |
+//!
+//! `record` combines these parts for one instance, and `coordinator` has the records of all instances.
 
 mod action;
+mod context;
+mod coordinator;
 mod departure;
-mod draining;
-mod drains;
+mod drain;
 mod endpoint;
+mod failure;
 mod forwarding;
-mod forwardings;
 mod grace;
-mod masters;
+mod mac_table;
+mod new_master;
+mod notice;
+mod old_master;
+mod probes;
+mod record;
 mod rivals;
 mod settings;
 mod signal;
 mod status;
 mod target;
-mod treatment;
+mod timing;
 mod warning;
+mod withholding;
 
-pub use action::{ConnectionCount, CountTarget, DrainAction, DrainEvent, KernelSupport};
+pub use action::{ConnectionCount, CountTarget, DrainAction, DrainEvent, KernelSupport, RequestId};
 pub(crate) use action::{DrainEffect, InstanceEffect};
-pub(crate) use departure::{Condition, Departure, Tenure};
-pub(crate) use draining::Succession;
-pub(crate) use drains::Drains;
+pub(crate) use coordinator::DrainCoordinator;
+pub(crate) use departure::{Departure, GroupCondition, may_follow_failure};
 pub(crate) use endpoint::Endpoint;
-pub use grace::GRACE_PERIOD;
 pub(crate) use grace::Health;
-pub use masters::AdvertSender;
-pub(crate) use masters::HeardAdvert;
+pub use mac_table::AdvertSender;
+pub(crate) use mac_table::HeardAdvert;
+pub use probes::{ProbeProgress, ProbeReport};
 pub(crate) use settings::DrainSettings;
-pub use signal::{OutgoingSignal, Signal, SignalKind};
-pub use status::{DrainStatus, SavedDrain};
+pub use signal::{Cookie, OutgoingSignal, Signal, SignalKind};
+pub use status::{DrainKind, DrainProgress, DrainStatus, NoticeProgress, SavedDrain};
 pub use target::DrainTarget;
+pub use timing::GRACE_PERIOD;
 pub use warning::DrainWarning;

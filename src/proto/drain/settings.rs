@@ -61,7 +61,11 @@ impl DrainSettings {
         &self.name
     }
 
-    pub(super) fn target(&self) -> &Arc<DrainTarget> {
+    pub(super) fn shared_name(&self) -> Arc<str> {
+        self.name.clone()
+    }
+
+    pub(crate) fn target(&self) -> &Arc<DrainTarget> {
         &self.target
     }
 

@@ -18,7 +18,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use pnet::packet::ipv4::{self, Ipv4Packet};
 use pnet::packet::ipv6::Ipv6Packet;
-use vrrpd_model::units::{Family, IfIndex, MacAddr, Vrid};
+use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr, Vrid};
 
 use crate::packet::IpHeader;
 
@@ -40,10 +40,20 @@ pub struct Signal {
     pub vrid: Vrid,
     /// The family of the query. An instance can have VIPs of both, and a switch may filter only one.
     pub query_family: Family,
-    /// The node that asks chooses it, and the other repeats it. An answer from another host or an earlier drain
-    /// therefore has no effect.
-    pub cookie: u32,
+    pub cookie: Cookie,
     pub kind: SignalKind,
+}
+
+/// A number that the node that asks chooses, and that the other repeats. An answer from another host or for an earlier
+/// drain therefore has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cookie(pub u32);
+
+impl Cookie {
+    /// The lower bits of a time differ for each request, and other hosts do not know them.
+    pub(super) fn from_clock(time: Instant) -> Self {
+        Self(time.as_nanos() as u32)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +135,7 @@ impl Signal {
         let header =
             IpHeader { source: self.source, destination, protocol: Self::PROTOCOL, hop_limit: u8::MAX };
         let fields = [self.kind.number(), version(self.family), self.vrid.get(), version(self.query_family)];
-        let payload = [MAGIC, fields, self.cookie.to_be_bytes()];
+        let payload = [MAGIC, fields, self.cookie.0.to_be_bytes()];
         header
             .encode(payload.as_flattened())
             .expect("the addresses are of one family, and the payload is short")
@@ -151,7 +161,7 @@ impl Signal {
             family: family_of(family)?,
             vrid: Vrid::new(vrid)?,
             query_family: family_of(query_family)?,
-            cookie: u32::from_be_bytes(*rest.first_chunk()?),
+            cookie: Cookie(u32::from_be_bytes(*rest.first_chunk()?)),
             kind: *SignalKind::ALL.get(usize::from(kind))?,
         })
     }
@@ -210,7 +220,7 @@ mod tests {
             family: Family::V6,
             vrid: Vrid::new(51).unwrap(),
             query_family,
-            cookie: 0x0a0b_0c0d,
+            cookie: Cookie(0x0a0b_0c0d),
             kind,
         }
     }

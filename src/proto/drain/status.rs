@@ -30,3 +30,28 @@ pub struct SavedDrain {
     /// The predecessor's MAC address; `None` if the VIP was being drained.
     pub forwards_to: Option<MacAddr>,
 }
+
+/// What the next VRRP process needs to continue a drain, and cannot read from the kernel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DrainProgress {
+    pub kind: DrainKind,
+    pub notice: NoticeProgress,
+}
+
+/// Why a node drains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrainKind {
+    /// A command, a stop or a preemption has moved the VIPs away from a healthy node.
+    Planned,
+    /// The node has failed or was stalled.
+    AfterFailure,
+}
+
+/// What the `notify_drain` script of a drain waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoticeProgress {
+    AwaitingSuccessor,
+    AwaitingProbe,
+    /// Nothing, because it has been run.
+    Done,
+}

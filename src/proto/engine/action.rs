@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::{OwnInterface, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, Instant};
 
-use crate::drain::{CountTarget, DrainAction};
+use crate::drain::{CountTarget, DrainAction, DrainProgress};
 use crate::takeover::coordinator::EtcdQuery;
 use crate::takeover::{fence, services as takeover};
 use crate::track::{SavedCheck, ScriptAction};
@@ -39,6 +39,8 @@ pub enum Action {
     /// Count the connections of the draining instances, after the queued actions. The result comes back as
     /// [`super::Event::Drain`].
     CountConnections(Vec<CountTarget>),
+    /// Store the progress of an instance's drain for the next VRRP process. `None` if the drain has ended.
+    SaveDrain(InstanceId, Option<DrainProgress>),
     /// Run the client probe of an instance that has begun to hear a master, or another master than before.
     MasterChanged(InstanceId),
     /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.

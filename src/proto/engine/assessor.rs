@@ -62,7 +62,7 @@ impl<'a> Assessor<'a> {
         self.groups.restrict(slot, &mut conditions);
         if !self.admin.is_empty() {
             // The most restrictive administrative state in a sync group applies to all its members.
-            let members = self.groups.unit(slot).into_iter();
+            let members = self.groups.election_group(slot).into_iter();
             conditions.admin_state =
                 members.map(|slot| self.admin.state(self.instances.id(slot))).max().unwrap_or_default();
             if conditions.admin_state == AdminState::Yielding {
@@ -88,7 +88,7 @@ impl<'a> Assessor<'a> {
             return self.index.is_balanced(&self.model.instances[slot]);
         };
         let balanced = |slot: Slot| self.index.balanced_vips(&self.model.instances[slot]);
-        let mut group = self.groups.unit(slot).into_iter().flat_map(balanced);
+        let mut group = self.groups.election_group(slot).into_iter().flat_map(balanced);
         balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
     }
 

@@ -1,127 +1,129 @@
-//! Passes the state changes, adverts and signals of an instance with `drain_connections` to the [`Drains`].
+//! Passes the state changes, adverts and signals of an instance with `drain_connections` to the [`DrainCoordinator`].
 
 use std::cell::OnceCell;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use vrrpd_model::config::{DrainScope, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 
 use super::environment::Environment;
+use super::group::SyncGroups;
 use super::instances::Instances;
+use super::resume::Resume;
 use crate::drain::{
-    Condition, Departure, DrainEffect, DrainSettings, DrainTarget, Drains, Endpoint, Health, HeardAdvert,
-    Signal, SignalKind, Succession, Tenure,
+    Departure, DrainCoordinator, DrainEffect, DrainKind, DrainProgress, DrainSettings, DrainTarget, Endpoint,
+    GroupCondition, HeardAdvert, NoticeProgress, Signal, SignalKind,
 };
 use crate::packet::{Datagram, ReceivedAdvert};
 use crate::track::{Interfaces, Link};
-use crate::vrrp::{self, Election, Handover, Instance, InstanceId, Peer, Predecessor, Reason};
+use crate::vrrp::{AdminState, Instance, InstanceId, LeaveCause, Left, Peer, Predecessor, Slot};
 
-/// How long after the end of the longest skew time the first advert of a busy successor may arrive.
-const SUCCESSOR_DELAY: Duration = Duration::from_millis(250);
-
-/// The state of an instance before an event.
-#[derive(Clone, Copy)]
-pub(super) struct DrainTransition {
+/// Returns the action for a backup that is about to take over from a predecessor.
+#[inline]
+pub(super) fn prepare_takeover(
     id: InstanceId,
-    tenure: Option<Tenure>,
+    instance: &Instance,
+    drains: &DrainCoordinator,
+    cx: &Environment<'_>,
+) -> Option<DrainEffect> {
+    instance.settings().drain_connections?;
+    let at = instance.election().backup().imminent_takeover(cx.now)?;
+    drains.prepare_takeover(&drain_settings(id, instance, cx)?, at)
+}
+
+/// Handles a takeover, before the instance's own actions are performed. Returns the effects that must follow those.
+pub(super) fn take_over(
+    id: InstanceId,
+    instance: &Instance,
     predecessor: Option<Predecessor>,
+    drains: &mut DrainCoordinator,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) -> Vec<DrainEffect> {
+    let Some(settings) = drain_settings(id, instance, cx) else {
+        drains.cancel(cx.now, id, out);
+        return Vec::new();
+    };
+    drains.take_over(cx.now, settings, predecessor, out)
 }
 
-/// What the members of a sync group have in common when they leave MASTER. A single instance is its own unit.
-#[derive(Clone, Copy, Default)]
-pub(super) struct UnitHealth {
-    condition: Condition,
-    /// A successor takes over all members together, after the longest of their skew times.
-    handover_time: Duration,
+/// An instance that has just left MASTER.
+pub(super) struct FormerMaster<'a> {
+    pub(super) id: InstanceId,
+    pub(super) instance: &'a Instance,
+    pub(super) left: Left,
+    pub(super) group: GroupCondition,
+    /// See [`probed_instances`].
+    pub(super) probed: Vec<InstanceId>,
 }
 
-impl UnitHealth {
-    pub(super) fn add(&mut self, member: &Election, has_penalty: bool, health: Health) {
-        self.condition.add_member(has_penalty, health);
-        self.handover_time = self.handover_time.max(member.handover_time());
+/// Drains or resets the connections, before the instance's own actions are performed. Returns the effects that must
+/// follow those.
+pub(super) fn leave(
+    FormerMaster { id, instance, left, group, probed }: FormerMaster<'_>,
+    drains: &mut DrainCoordinator,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) -> Vec<DrainEffect> {
+    let keeps_vips = left.cause == LeaveCause::Shutdown && cx.model.global.process.keep_at_stop;
+    if keeps_vips {
+        return Vec::new();
     }
+    let Some(settings) = drain_settings(id, instance, cx) else {
+        drains.cancel(cx.now, id, out);
+        return Vec::new();
+    };
 
-    /// Returns how much longer a successor may need for its first advert.
-    fn successor_timeout(self, has_waited: bool) -> Duration {
-        if has_waited {
-            self.handover_time.saturating_sub(Handover::MAX_WAIT_AT_STOP) + SUCCESSOR_DELAY
-        } else {
-            self.handover_time + SUCCESSOR_DELAY
-        }
-    }
+    let departure = Departure::after(left, group, instance.election().backup().follows_a_master());
+    drains.leave(cx.now, settings, departure, probed, out)
 }
 
-impl DrainTransition {
-    /// Returns `None` if the instance does not have the keyword.
-    #[inline]
-    pub(super) fn begin(now: Instant, id: InstanceId, instance: &Instance) -> Option<Self> {
-        instance.settings().drain_connections?;
-        let election = instance.election();
-        Some(Self { id, tenure: Tenure::of(election, now), predecessor: election.backup().predecessor(now) })
+/// Returns the instances whose client probes the `notify_drain` of an instance or of its sync group waits for. An undo
+/// moves the whole group.
+pub(super) fn probed_instances(
+    slot: Slot,
+    instances: &Instances,
+    groups: &SyncGroups,
+    cx: &Environment<'_>,
+) -> Vec<InstanceId> {
+    let has_script = instances[slot].settings().notify.drain.is_some()
+        || groups.scripts(slot).is_some_and(|scripts| scripts.drain.is_some());
+    if !has_script || cx.model.client_probes.is_empty() {
+        return Vec::new();
+    }
+    groups.election_group(slot).into_iter().map(|member| instances.id(member)).collect()
+}
+
+/// Continues what a previous VRRP process was doing for an instance: a master's forwarding, or any other's drain.
+pub(super) fn resume(
+    slot: Slot,
+    previous: &Resume,
+    instances: &Instances,
+    groups: &SyncGroups,
+    drains: &mut DrainCoordinator,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) {
+    let (id, instance) = (instances.id(slot), &instances[slot]);
+    let Some(settings) = drain_settings(id, instance, cx) else { return };
+    let mut fitting =
+        previous.drains.iter().filter(|saved| saved.forwards_to.is_some() == instance.is_master());
+    let Some(saved) = fitting.find(|saved| settings.target().vips().contains(&saved.vip)) else { return };
+
+    if let Some(mac) = saved.forwards_to {
+        return drains.resume_forwarding(cx.now, settings, mac, saved.until, out);
     }
 
-    /// Returns the action for a backup that the event has left about to take over from a predecessor.
-    pub(super) fn preparation(
-        self,
-        instance: &Instance,
-        drains: &Drains,
-        cx: &Environment<'_>,
-    ) -> Option<DrainEffect> {
-        let at = instance.election().backup().imminent_takeover(cx.now)?;
-        drains.prepare_takeover(&drain_settings(self.id, instance, cx)?, at)
-    }
-
-    /// Handles an event in which the instance has noticed a pause. A master's announcements must follow these actions.
-    pub(super) fn finish_pause(
-        self,
-        instance: &Instance,
-        drains: &mut Drains,
-        cx: &Environment<'_>,
-        out: &mut Vec<DrainEffect>,
-    ) {
-        if self.tenure.is_some() {
-            suspect_rival(self.id, instance, drains, cx, out);
-        }
-    }
-
-    /// Handles the state that the event has left, before the instance's `actions` are forwarded. Returns the actions
-    /// that must follow those.
-    pub(super) fn finish(
-        self,
-        instance: &Instance,
-        actions: &[vrrp::Action],
-        unit: UnitHealth,
-        drains: &mut Drains,
-        cx: &Environment<'_>,
-        out: &mut Vec<DrainEffect>,
-    ) -> Vec<DrainEffect> {
-        let election = instance.election();
-        let keeps_vips = election.reason() == Reason::Stop && cx.model.global.process.keep_at_stop;
-        if self.tenure.is_some() == election.is_master() || keeps_vips {
-            return Vec::new();
-        }
-        let Some(settings) = drain_settings(self.id, instance, cx) else {
-            drains.cancel(self.id, out);
-            return Vec::new();
-        };
-        let Some(tenure) = self.tenure else {
-            return drains.take_over(cx.now, settings, self.predecessor, out);
-        };
-
-        let has_resigned = actions.iter().any(vrrp::Action::is_release);
-        let succession = match tenure.departure(election, has_resigned, unit.condition) {
-            Departure::Drain => Succession::Complete,
-            Departure::DrainIfSucceeded { has_waited } => {
-                Succession::Within(unit.successor_timeout(has_waited))
-            }
-            Departure::Grace(health) => {
-                Succession::AfterFailure { health, has_successor: election.backup().follows_a_master() }
-            }
-            Departure::Reset => return drains.reset(&settings, out),
-        };
-        drains.drain(cx.now, settings, succession, out)
-    }
+    // Unless a command explains the drain, it may follow a failure.
+    let is_commanded = instance.election().conditions().admin_state != AdminState::Ordinary;
+    let mut owners = std::iter::once(id).chain(groups.id_of(slot));
+    let is_delayed = owners.any(|owner| previous.delayed_drain_scripts.contains(&owner));
+    let progress = DrainProgress {
+        kind: if is_commanded { DrainKind::Planned } else { DrainKind::AfterFailure },
+        notice: if is_delayed { NoticeProgress::AwaitingProbe } else { NoticeProgress::Done },
+    };
+    let probed = probed_instances(slot, instances, groups, cx);
+    drains.resume_drain(cx.now, settings, saved.until, progress, probed, out);
 }
 
 /// Returns `None` if the instance does not have the keyword, or if that has no effect.
@@ -149,10 +151,9 @@ pub(super) fn is_locating(
     instance: &Instance,
     source: IpAddr,
     interfaces: &Interfaces,
-    drains: &Drains,
+    drains: &DrainCoordinator,
 ) -> bool {
-    drain_link(instance, interfaces)
-        .is_some_and(|link| !drains.forwardings().knows_master(link.index, source))
+    drain_link(instance, interfaces).is_some_and(|link| !drains.knows_master(link.index, source))
 }
 
 /// A datagram for one instance. It is validated at most once, and only if a drain needs the advert.
@@ -180,14 +181,14 @@ pub(super) fn locate_master(
     id: InstanceId,
     instance: &Instance,
     received: &LazyAdvert<'_>,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
     let Some(link) = drain_link(instance, cx.host.interfaces()) else { return };
     let Some(own) = Endpoint::new(instance.election(), link) else { return };
     let is_new = !instance.hears(cx.now, received.source());
-    let is_known = !is_new && drains.forwardings().knows_master(link.index, received.source());
+    let is_known = !is_new && drains.knows_master(link.index, received.source());
     if is_known || received.validate(cx.now, instance).is_none() {
         return;
     }
@@ -203,7 +204,7 @@ pub(super) fn locate_master(
         virtual_mac: own_vmac.unwrap_or(OwnInterface::virtual_mac(settings.family, settings.vrid)),
         uses_vmac: own_vmac.is_some() && !settings.xmit_base,
     };
-    drains.forwardings_mut().locate_master(cx.now, id, own, advert, out);
+    drains.locate_master(cx.now, id, own, advert, out);
 }
 
 /// Passes an advert to the drain of its instance, whose election may have stopped.
@@ -212,15 +213,16 @@ pub(super) fn receive_advert(
     id: InstanceId,
     instance: &Instance,
     received: &LazyAdvert<'_>,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
+    out: &mut Vec<DrainEffect>,
 ) {
     let Some(advert) = received.validate(now, instance) else { return };
     if advert.priority == WirePriority::Release {
-        drains.record_resignation(now, id);
+        drains.record_resignation(now, id, out);
     } else {
         let master_down_interval =
             DrainSettings::master_down_interval_of(instance.election(), advert.interval);
-        drains.record_master(now, id, master_down_interval);
+        drains.record_master(now, id, master_down_interval, out);
     }
 }
 
@@ -230,7 +232,7 @@ pub(super) fn receive_rival_advert(
     id: InstanceId,
     instance: &Instance,
     received: &LazyAdvert<'_>,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) -> bool {
@@ -241,17 +243,16 @@ pub(super) fn receive_rival_advert(
     let Some(advert) = received.validate(cx.now, instance) else { return false };
     let WirePriority::Is(priority) = advert.priority else { return false };
 
-    let forwardings = drains.forwardings_mut();
-    forwardings.record_other_master(cx.now, id, address, out);
+    drains.record_other_master(cx.now, id, address, out);
     let master_down_interval = DrainSettings::current_master_down_interval(election);
     if !election.defeats(cx.now, Peer { address, priority })
-        || !forwardings.record_defeated_rival(cx.now, id, master_down_interval)
+        || !drains.record_defeated_rival(cx.now, id, master_down_interval)
     {
         return false;
     }
 
     let Some(settings) = drain_settings(id, instance, cx) else { return false };
-    forwardings.succeed_rival(cx.now, settings, address, out);
+    drains.succeed_rival(cx.now, settings, address, out);
     true
 }
 
@@ -259,14 +260,14 @@ pub(super) fn receive_rival_advert(
 pub(super) fn suspect_rival(
     id: InstanceId,
     instance: &Instance,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
     if watches_for_rivals(instance)
         && let Some(settings) = drain_settings(id, instance, cx)
     {
-        drains.forwardings_mut().suspect_rival(cx.now, settings, None, out);
+        drains.suspect_rival(cx.now, settings, None, out);
     }
 }
 
@@ -275,25 +276,24 @@ pub(super) fn record_lost_adverts(
     id: InstanceId,
     instance: &Instance,
     since: Instant,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {
     let master_down_interval = DrainSettings::current_master_down_interval(instance.election());
-    let forwardings = drains.forwardings_mut();
     if watches_for_rivals(instance)
-        && forwardings.record_lost_adverts(cx.now, id, master_down_interval)
+        && drains.record_lost_adverts(cx.now, id, master_down_interval)
         && let Some(settings) = drain_settings(id, instance, cx)
     {
-        forwardings.suspect_rival(cx.now, settings, Some(since), out);
+        drains.suspect_rival(cx.now, settings, Some(since), out);
     }
 }
 
 /// Whether a master must send no probe for its VIPs. A probe would draw the clients to a silent predecessor, which would
 /// reset this node's connections: the kernel of a paused one answers from the virtual MAC address, and one whose clock had
 /// stopped announces the VIPs.
-pub(super) fn must_not_probe(id: InstanceId, instance: &Instance, drains: &Drains) -> bool {
-    instance.is_master() && drains.forwardings().awaits_silent_master(id)
+pub(super) fn must_not_probe(id: InstanceId, instance: &Instance, drains: &DrainCoordinator) -> bool {
+    instance.is_master() && drains.awaits_silent_master(id)
 }
 
 /// Whether an instance has the keyword, and is a master that is not handing its VIPs over.
@@ -308,7 +308,7 @@ pub(super) fn receive_signal(
     interface: IfIndex,
     signal: Signal,
     instances: &Instances,
-    drains: &mut Drains,
+    drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,
 ) {

@@ -17,7 +17,7 @@ use super::assessor::Assessor;
 use super::causes::Causes;
 use super::claims;
 use super::commands::{CommandEffect, Holds};
-use super::drain_transitions::{self, DrainTransition, UnitHealth, drain_settings};
+use super::drain_transitions::{self, FormerMaster, drain_settings};
 use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
@@ -29,22 +29,51 @@ use super::leftover_search::LeftoverSearch;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
 use super::reload::ReloadStep;
+use super::resume::Resume;
 use super::taps;
 use super::vmac_wait::VmacWait;
-use crate::drain::{DrainEffect, DrainEvent, Drains, Health, InstanceEffect, SavedDrain};
+use crate::drain::{
+    Departure, DrainCoordinator, DrainEffect, DrainEvent, GroupCondition, Health, InstanceEffect,
+    may_follow_failure,
+};
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Hiccup, Instance,
-    InstanceConditions, InstanceId, InterfaceAddress, NoticeKind, Reason, ResumeState, Slot, State, StepDown,
-    fast_handover,
+    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
+    InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Predecessor, ResumeState, Slot, State,
+    StepDown, fast_handover,
 };
 
-/// A method of [`Election`] that may change its state.
-type Transition = fn(&mut Election, Instant, &mut dyn Effects);
+/// A step that may change the state of an [`Election`].
+type ElectionStep = fn(&mut Election, Instant, &mut dyn Effects);
+
+/// What an instance was just before an event.
+#[derive(Clone, Copy)]
+struct Before {
+    state: State,
+    reported_state: State,
+    was_handing_over: bool,
+    last_pause: Option<Pause>,
+    /// The router from which a backup with `drain_connections` would take over.
+    predecessor: Option<Predecessor>,
+}
+
+impl Before {
+    #[inline]
+    fn of(election: &Election, now: Instant) -> Self {
+        let has_drain = election.settings().drain_connections.is_some();
+        Self {
+            state: election.state(),
+            reported_state: election.reported_state(),
+            was_handing_over: election.is_handing_over(),
+            last_pause: election.last_pause(),
+            predecessor: if has_drain { election.backup().predecessor(now) } else { None },
+        }
+    }
+}
 
 /// All instances and sync groups of a node.
 #[derive(Debug, Default)]
@@ -58,7 +87,7 @@ pub(super) struct Elections {
     impairments: Impairments,
     causes: Causes,
     vmac_wait: VmacWait,
-    drains: Drains,
+    drains: DrainCoordinator,
     hiccups: Hiccups,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
@@ -96,7 +125,7 @@ impl Elections {
         &self.impairments
     }
 
-    pub(super) fn drains(&self) -> &Drains {
+    pub(super) fn drains(&self) -> &DrainCoordinator {
         &self.drains
     }
 
@@ -126,84 +155,116 @@ impl Elections {
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
         let id = self.instances.id(slot);
-        let instance = &mut self.instances[slot];
-        let before = (instance.state(), instance.election().reported_state());
-        let was_handing_over = instance.election().is_handing_over();
-        let earlier_pause = instance.election().last_pause();
-        let drain = DrainTransition::begin(cx.now, id, instance);
-        act(instance, &mut self.instance_actions);
-        let after = (instance.state(), instance.election().reported_state());
-        self.is_timer_only &= self.instance_actions.is_empty() && after == before;
-        if after != before {
-            self.instances.record_transition(slot, cx.now);
-            self.attach_cause(slot, cx);
-            if after.0 == State::Master {
-                cx.operator.admin_mut().record_takeover(cx.now, id);
-            }
-            if after.0 != State::Master {
-                self.leftover_search.end(id);
-            } else if before.0 != State::Master {
-                self.search_if_master_fell_silent(slot, cx.now);
-            }
-            // After a priority 0 advert, there is no other master yet.
-            let has_yielded = (before.1, after.0) == (State::Master, State::Backup)
-                && !self.instance_actions.iter().any(vrrp::Action::is_release);
-            if has_yielded || was_handing_over {
-                let mark = if was_handing_over { ProbeMark::HandedOver } else { ProbeMark::Released };
-                let probes = claims::probes_after_yielding(
-                    &self.instances[slot],
-                    mark,
-                    cx.host.interfaces(),
-                    cx.index,
-                );
-                self.instance_actions.extend(probes.map(vrrp::Action::Probe));
-            }
-            self.instances[slot]
-                .probe_former_master(cx.now, |vip| claims::probe(vip, cx.host.interfaces(), cx.index));
+        let before = Before::of(self.instances[slot].election(), cx.now);
+        act(&mut self.instances[slot], &mut self.instance_actions);
+
+        let election = self.instances[slot].election();
+        let has_changed =
+            (election.state(), election.reported_state()) != (before.state, before.reported_state);
+        let left = if before.state == State::Master { election.left() } else { None };
+        self.is_timer_only &= self.instance_actions.is_empty() && !has_changed;
+        if has_changed {
+            self.record_transition(slot, before, left, cx);
         }
-        if after.0 == State::Fault {
+        if self.instances[slot].state() == State::Fault {
             self.causes.record_faults(id, &self.instances[slot].election().conditions().faults);
         }
         cx.operator.commands_mut().touch(id);
 
         if let Some(pause) = self.instances[slot].election().last_pause()
-            && earlier_pause != Some(pause)
+            && before.last_pause != Some(pause)
         {
-            self.handle_pause(slot, pause.hiccup(), drain, cx);
-        }
-        if drain_transitions::must_not_probe(id, &self.instances[slot], &self.drains) {
-            self.instance_actions.retain(|action| !matches!(action, vrrp::Action::Probe(_)));
-        }
-        if let Some(drain) = drain
-            && let Some(preparation) = drain.preparation(&self.instances[slot], &self.drains, cx)
-        {
-            self.apply_drain_effects(vec![preparation], cx);
-            self.is_timer_only = false;
+            self.handle_pause(slot, pause, before, cx);
         }
 
-        let mut after_vips = Vec::new();
-        if let Some(drain) = drain.filter(|_| after.0 != before.0) {
-            let (unit, mut effects) = (self.unit_health(slot, cx), Vec::new());
-            if before.0 == State::Master {
-                self.watch_failure(slot, cx.now);
-            }
-            let instance = &self.instances[slot];
-            after_vips =
-                drain.finish(instance, &self.instance_actions, unit, &mut self.drains, cx, &mut effects);
-            self.apply_drain_effects(effects, cx);
-        }
+        // A drain's rules and routes must be in place before the VIPs move, and stay until they have.
+        let after_vips = self.update_drain(slot, before, left, cx);
         self.forward_actions(id, cx);
         self.apply_drain_effects(after_vips, cx);
         self.instances.reschedule(slot);
     }
 
-    fn unit_health(&self, slot: Slot, cx: &Environment<'_>) -> UnitHealth {
-        let mut health = UnitHealth::default();
-        for member in self.groups.unit(slot) {
-            let has_penalty = self.impairments.penalties(self.instances.id(member)).next().is_some();
-            health.add(self.instances[member].election(), has_penalty, self.own_health(member, cx));
+    /// Records a change of an instance's state, and adds the probes that follow it to the buffered actions.
+    fn record_transition(
+        &mut self,
+        slot: Slot,
+        before: Before,
+        left: Option<Left>,
+        cx: &mut Environment<'_>,
+    ) {
+        let (id, state) = (self.instances.id(slot), self.instances[slot].state());
+        self.instances.record_transition(slot, cx.now);
+        self.attach_cause(slot, cx);
+
+        if state == State::Master {
+            cx.operator.admin_mut().record_takeover(cx.now, id);
+            if before.state != State::Master {
+                self.search_if_master_fell_silent(slot, cx.now);
+            }
+        } else {
+            self.leftover_search.end(id);
         }
-        health
+
+        // After a priority 0 advert, there is no other master yet.
+        let has_yielded = (before.reported_state, state) == (State::Master, State::Backup)
+            && left.is_some_and(|left| !left.has_resigned);
+        if has_yielded || before.was_handing_over {
+            let mark = if before.was_handing_over { ProbeMark::HandedOver } else { ProbeMark::Released };
+            let probes =
+                claims::probes_after_yielding(&self.instances[slot], mark, cx.host.interfaces(), cx.index);
+            self.instance_actions.extend(probes.map(vrrp::Action::Probe));
+        }
+        self.instances[slot]
+            .probe_former_master(cx.now, |vip| claims::probe(vip, cx.host.interfaces(), cx.index));
+    }
+
+    /// Passes the result of an event to `drain_connections`. Returns the effects that must follow the instance's actions.
+    fn update_drain(
+        &mut self,
+        slot: Slot,
+        before: Before,
+        left: Option<Left>,
+        cx: &mut Environment<'_>,
+    ) -> Vec<DrainEffect> {
+        let id = self.instances.id(slot);
+        if drain_transitions::must_not_probe(id, &self.instances[slot], &self.drains) {
+            self.instance_actions.retain(|action| !matches!(action, vrrp::Action::Probe(_)));
+        }
+        if self.instances[slot].settings().drain_connections.is_none() {
+            return Vec::new();
+        }
+
+        if let Some(preparation) =
+            drain_transitions::prepare_takeover(id, &self.instances[slot], &self.drains, cx)
+        {
+            self.apply_drain_effects(vec![preparation], cx);
+            self.is_timer_only = false;
+        }
+
+        let mut effects = Vec::new();
+        let after_vips = if let Some(left) = left {
+            self.watch_failure(slot, left, cx.now);
+            let group = self.group_condition(slot, cx);
+            let probed = drain_transitions::probed_instances(slot, &self.instances, &self.groups, cx);
+            let former = FormerMaster { id, instance: &self.instances[slot], left, group, probed };
+            drain_transitions::leave(former, &mut self.drains, cx, &mut effects)
+        } else if before.state != State::Master && self.instances[slot].is_master() {
+            let instance = &self.instances[slot];
+            drain_transitions::take_over(id, instance, before.predecessor, &mut self.drains, cx, &mut effects)
+        } else {
+            return Vec::new();
+        };
+        self.apply_drain_effects(effects, cx);
+        after_vips
+    }
+
+    fn group_condition(&self, slot: Slot, cx: &Environment<'_>) -> GroupCondition {
+        let mut condition = GroupCondition::default();
+        for member in self.groups.election_group(slot) {
+            let has_penalty = self.impairments.penalties(self.instances.id(member)).next().is_some();
+            condition.add_member(self.instances[member].election(), has_penalty, self.own_health(member, cx));
+        }
+        condition
     }
 
     /// Like [`Self::run_instance`], for the instance's election.
@@ -219,10 +280,15 @@ impl Elections {
         });
     }
 
-    /// Makes the members of one sync group, or a single instance, perform `transition`, and then notifies the group.
-    fn run_together(&mut self, slots: &[Slot], cx: &mut Environment<'_>, transition: Transition) {
+    /// Makes one instance leave MASTER, without its sync group.
+    fn leave(&mut self, slot: Slot, cause: LeaveCause, cx: &mut Environment<'_>) {
+        self.run_election(slot, cx, |election, now, out| election.leave(now, cause, out));
+    }
+
+    /// Makes the members of one sync group, or a single instance, perform `step`, and then notifies the group.
+    fn run_together(&mut self, slots: &[Slot], cx: &mut Environment<'_>, step: ElectionStep) {
         for slot in slots {
-            self.run_election(*slot, cx, transition);
+            self.run_election(*slot, cx, step);
         }
         if let Some(slot) = slots.first() {
             self.notify_group(*slot, cx.out);
@@ -372,19 +438,19 @@ impl Elections {
         if election.lease().is_lacking() {
             return self.run_election(slot, cx, |election, now, _| election.wait_for_lease(now));
         }
-        for member in self.groups.unit(slot) {
+        for member in self.groups.election_group(slot) {
             self.run_election(member, cx, Election::claim);
         }
         self.notify_group(slot, cx.out);
     }
 
     /// Starts the search for leftover VIPs if the instance, which has just become MASTER, replaces a silent master. The
-    /// other members of its sync group follow it, and their reason does not show the silence.
+    /// other members of its sync group follow it, and their transition does not show the silence.
     fn search_if_master_fell_silent(&mut self, slot: Slot, now: Instant) {
         let instance = &self.instances[slot];
         let is_searching = instance.leftover_probes_sent().is_some();
-        if matches!(instance.election().reason(), Reason::MasterDown(_, Some(_))) && !is_searching {
-            self.leftover_search.begin(now, &self.groups.unit(slot), &mut self.instances);
+        if instance.election().last_transition().follows_silence() && !is_searching {
+            self.leftover_search.begin(now, &self.groups.election_group(slot), &mut self.instances);
         }
     }
 
@@ -492,7 +558,7 @@ impl Elections {
         let (id, instance, mut effects) = (self.instances.id(slot), &self.instances[slot], Vec::new());
         let advert = drain_transitions::LazyAdvert::new(datagram);
         if self.drains.needs_adverts(id) {
-            drain_transitions::receive_advert(cx.now, id, instance, &advert, &mut self.drains);
+            drain_transitions::receive_advert(cx.now, id, instance, &advert, &mut self.drains, &mut effects);
             self.is_timer_only = false;
         }
         drain_transitions::locate_master(id, instance, &advert, &mut self.drains, cx, &mut effects);
@@ -540,6 +606,7 @@ impl Elections {
                 DrainEffect::Perform(id, action) => cx.out.push(Action::Drain(id, action)),
                 DrainEffect::Count(targets) => cx.out.push(Action::CountConnections(targets)),
                 DrainEffect::Record(id, hiccup) => self.hiccups.record(id, hiccup),
+                DrainEffect::Save(id, progress) => cx.out.push(Action::SaveDrain(id, progress)),
                 DrainEffect::Instance(id, effect) => by_instance.entry(id).or_default().push(effect),
             }
         }
@@ -758,7 +825,7 @@ impl Elections {
         if !cx.operator.admin().follows_adverts() {
             return;
         }
-        let members = self.groups.unit(slot);
+        let members = self.groups.election_group(slot);
         if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).review(slot) {
             self.is_timer_only = false;
             self.apply_admin_states(&[slot], cx);
@@ -767,7 +834,7 @@ impl Elections {
 
     /// Handles a poll which shows that another node is MASTER for the instance.
     pub(super) fn record_reported_master(&mut self, slot: Slot, master: IpAddr, cx: &mut Environment<'_>) {
-        let members = self.groups.unit(slot);
+        let members = self.groups.election_group(slot);
         if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).record_report(master) {
             self.apply_admin_states(&[slot], cx);
             cx.out.extend(members.iter().map(|member| Action::MasterChanged(self.instances.id(*member))));
@@ -777,7 +844,8 @@ impl Elections {
     /// Applies changed administrative states (maintenance or switchover) to the given instances and their
     /// sync groups.
     pub(super) fn apply_admin_states(&mut self, slots: &[Slot], cx: &mut Environment<'_>) {
-        let mut affected: Vec<Slot> = slots.iter().flat_map(|slot| self.groups.unit(*slot)).collect();
+        let mut affected: Vec<Slot> =
+            slots.iter().flat_map(|slot| self.groups.election_group(*slot)).collect();
         affected.sort_unstable();
         affected.dedup();
         for slot in &affected {
@@ -796,7 +864,9 @@ impl Elections {
                 }
                 self.apply_admin_states(&slots, cx);
             }
-            CommandEffect::HandOver(slots) => self.run_together(&slots, cx, Election::hand_over),
+            CommandEffect::Release(slots) => self.run_together(&slots, cx, |election, now, out| {
+                election.leave(now, LeaveCause::Released, out)
+            }),
             CommandEffect::Offer(slots, deadline) => {
                 for slot in &slots {
                     self.run_election(*slot, cx, |election, now, out| {
@@ -842,12 +912,12 @@ impl Elections {
         match command {
             MemberCommand::Claim => self.run_election(slot, cx, Election::claim),
             MemberCommand::Refresh => self.run_instance(slot, cx, |_, _| {}),
-            MemberCommand::LoseLease => self.run_election(slot, cx, Election::leave_without_lease),
+            MemberCommand::LoseLease => self.leave(slot, LeaveCause::LeaseEnded, cx),
             MemberCommand::AnswerChallenger => self.run_election(slot, cx, Election::answer_with_advert),
             MemberCommand::YieldTo(challenger) => {
                 self.run_election(slot, cx, |one, now, out| one.yield_to_challenger(now, challenger, out))
             }
-            MemberCommand::Resign => self.run_election(slot, cx, Election::resign_for_services),
+            MemberCommand::Resign => self.leave(slot, LeaveCause::ServicesFailed, cx),
             MemberCommand::AllowVips => self.run_election(slot, cx, |one, _, out| one.allow_vips(out)),
             MemberCommand::WithholdVips(challenger) => {
                 self.run_election(slot, cx, |one, _, out| one.withhold_vips(challenger, out))
@@ -864,57 +934,55 @@ impl Elections {
 
 /// Hiccups: failures from which a master recovers within seconds.
 impl Elections {
-    fn handle_pause(
-        &mut self,
-        slot: Slot,
-        pause: Hiccup,
-        drain: Option<DrainTransition>,
-        cx: &mut Environment<'_>,
-    ) {
-        self.hiccups.record(self.instances.id(slot), pause);
-        if let Some(drain) = drain {
-            let mut effects = Vec::new();
-            drain.finish_pause(&self.instances[slot], &mut self.drains, cx, &mut effects);
-            self.is_timer_only = false;
-            self.apply_drain_effects(effects, cx);
-            self.end_wait_for_rules(slot);
+    fn handle_pause(&mut self, slot: Slot, pause: Pause, before: Before, cx: &mut Environment<'_>) {
+        let (id, instance) = (self.instances.id(slot), &self.instances[slot]);
+        self.hiccups.record(id, pause.hiccup());
+        if instance.settings().drain_connections.is_none() {
+            return;
         }
+
+        // The master's announcements draw the clients back, so they must follow these rules.
+        let mut effects = Vec::new();
+        if before.state == State::Master {
+            drain_transitions::suspect_rival(id, instance, &mut self.drains, cx, &mut effects);
+        }
+        self.is_timer_only = false;
+        self.apply_drain_effects(effects, cx);
+        self.end_wait_for_rules(slot);
     }
 
     /// Lets a master advertise after a pause, unless its rules are still being installed.
     fn end_wait_for_rules(&mut self, slot: Slot) {
-        if !self.drains.forwardings().awaits_rules(self.instances.id(slot)) {
+        if !self.drains.awaits_rules(self.instances.id(slot)) {
             self.instances[slot].election_mut().end_wait_for_rules();
             self.instances.reschedule(slot);
         }
     }
 
     /// Begins to watch whether the failure, if any, that has made an instance leave MASTER is a hiccup.
-    fn watch_failure(&mut self, slot: Slot, now: Instant) {
-        let election = self.instances[slot].election();
-        let may_have_failed =
-            matches!(election.reason(), Reason::Fault | Reason::HigherPriority(..) | Reason::Group);
-        if !may_have_failed {
+    fn watch_failure(&mut self, slot: Slot, left: Left, now: Instant) {
+        // A stalled master can leave, and then enter FAULT in the same event.
+        if !may_follow_failure(left) && self.instances[slot].state() != State::Fault {
             return;
         }
-        let members = self.groups.unit(slot).into_iter();
+
+        let members = self.groups.election_group(slot).into_iter();
         let failures =
             members.filter_map(|member| self.impairments.possible_hiccup(self.instances.id(member)));
         if let Some((since, cause)) = failures.max_by_key(|(since, _)| *since) {
-            self.hiccups.begin_failure(now, self.instances.id(slot), since, cause);
+            self.drains.watch_failure(now, self.instances.id(slot), since, cause);
         }
     }
 
     /// Passes the health of the instances that have failed to their drains. A run of a check can change it without
     /// changing a fault or a priority, so this follows every event.
     pub(super) fn review_failures(&mut self, cx: &mut Environment<'_>) {
-        let ids: Vec<InstanceId> = self.drains.depending_on_health().chain(self.hiccups.failing()).collect();
+        let ids: Vec<InstanceId> = self.drains.depending_on_health().collect();
         let mut effects = Vec::new();
         for slot in self.instances.slots_of(&ids) {
-            let members = self.groups.unit(slot).into_iter();
+            let members = self.groups.election_group(slot).into_iter();
             let health = members.map(|member| self.own_health(member, cx)).max().unwrap_or_default();
             self.drains.record_health(cx.now, self.instances.id(slot), health, &mut effects);
-            self.hiccups.record_health(cx.now, self.instances.id(slot), health);
         }
         self.apply_drain_effects(effects, cx);
     }
@@ -930,7 +998,7 @@ impl Elections {
             && let Some(settings) = drain_settings(self.instances.id(slot), &self.instances[slot], cx)
         {
             let mut effects = Vec::new();
-            self.drains.forwardings_mut().inquire(cx.now, &settings, master, &mut effects);
+            self.drains.inquire(cx.now, &settings, master, &mut effects);
             self.apply_drain_effects(effects, cx);
         }
     }
@@ -944,7 +1012,7 @@ impl Elections {
 
     /// Calls an election for every member, because a backup group takes over only when all its timers have expired.
     fn call_election(&mut self, slot: Slot, cx: &mut Environment<'_>) {
-        let members = self.groups.unit(slot);
+        let members = self.groups.election_group(slot);
         let may_call = |instance: &Instance| instance.calls().may_call(instance.election(), cx.now);
         if members.iter().all(|member| may_call(&self.instances[*member])) {
             for member in members {
@@ -1031,15 +1099,14 @@ impl Elections {
     }
 
     /// Continues the drains of a previous VRRP process, after the instances have started.
-    pub(super) fn resume_drains(&mut self, saved: &[SavedDrain], cx: &mut Environment<'_>) {
-        if saved.is_empty() {
+    pub(super) fn resume_drains(&mut self, previous: &Resume, cx: &mut Environment<'_>) {
+        if previous.drains.is_empty() {
             return;
         }
         let mut effects = Vec::new();
-        for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
-            if let Some(settings) = drain_settings(id, instance, cx) {
-                self.drains.resume(cx.now, settings, instance.election(), saved, &mut effects);
-            }
+        let Self { instances, groups, drains, .. } = self;
+        for slot in instances.slots() {
+            drain_transitions::resume(slot, previous, instances, groups, drains, cx, &mut effects);
         }
         self.apply_drain_effects(effects, cx);
     }
@@ -1073,9 +1140,13 @@ impl Elections {
                 let settings = drain_settings(id, &instance, cx).filter(|_| instance.is_master());
                 instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
                 let mut effects = Vec::new();
-                let mut after_vips =
-                    settings.map(|one| self.drains.reset(&one, &mut effects)).unwrap_or_default();
-                self.drains.cancel(id, &mut after_vips);
+                let mut after_vips = match settings {
+                    Some(settings) => {
+                        self.drains.leave(cx.now, settings, Departure::Reset, Vec::new(), &mut effects)
+                    }
+                    None => Vec::new(),
+                };
+                self.drains.remove(cx.now, id, &mut after_vips);
                 self.apply_drain_effects(effects, cx);
                 self.forward_actions(id, cx);
                 self.apply_drain_effects(after_vips, cx);
@@ -1152,7 +1223,7 @@ impl Elections {
         let id = self.instances.id(slot);
         if self.drains.involves(id) && drain_settings(id, &self.instances[slot], cx).is_none() {
             let mut effects = Vec::new();
-            self.drains.cancel(id, &mut effects);
+            self.drains.cancel(cx.now, id, &mut effects);
             self.apply_drain_effects(effects, cx);
         }
         // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
@@ -1167,7 +1238,8 @@ impl Elections {
     pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
         let now = cx.now;
         let first = cx.out.len();
-        self.drains.begin_stop(now);
+        let mut drain_effects = Vec::new();
+        self.drains.begin_stop(now, &mut drain_effects);
         for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
             let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
@@ -1185,6 +1257,7 @@ impl Elections {
         }
         cx.out[first..].sort_by_key(shutdown_order);
         self.groups.notify_stop(cx.out);
+        self.apply_drain_effects(drain_effects, cx);
     }
 
     /// Returns when to call [`Self::continue_stop`].

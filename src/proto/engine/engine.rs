@@ -510,7 +510,8 @@ impl Engine {
             left_running,
             takeovers,
             leases,
-            drains,
+            drains: _,
+            delayed_drain_scripts: _,
             is_stopping,
         } = resume;
         self.restore_admin_states(admin_states);
@@ -547,7 +548,7 @@ impl Engine {
             }
         }
         self.with_elections(now, out, |all, cx| all.start(&previous, cx));
-        self.with_elections(now, out, |all, cx| all.resume_drains(drains, cx));
+        self.with_elections(now, out, |all, cx| all.resume_drains(resume, cx));
         self.takeovers.finish_start();
     }
 

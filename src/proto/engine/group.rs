@@ -129,6 +129,11 @@ impl SyncGroups {
         self.index_of(slot).map(|group| self.groups[group].id)
     }
 
+    /// Returns the ID of the instance's group.
+    pub(super) fn id_of(&self, slot: Slot) -> Option<InstanceId> {
+        self.index_of(slot).map(|group| self.groups[group].id)
+    }
+
     /// Returns the notify scripts of the instance's group.
     pub(super) fn scripts(&self, slot: Slot) -> Option<&NotifyScripts> {
         self.index_of(slot).map(|group| &*self.groups[group].scripts)
@@ -154,8 +159,8 @@ impl SyncGroups {
         self.with_siblings(slot).iter().copied().filter(|other| *other != slot).collect()
     }
 
-    /// Returns the instance, followed by the other members of its sync group.
-    pub(super) fn unit(&self, slot: Slot) -> Vec<Slot> {
+    /// Returns the instance, followed by the other members of its sync group. They move together.
+    pub(super) fn election_group(&self, slot: Slot) -> Vec<Slot> {
         std::iter::once(slot).chain(self.siblings(slot)).collect()
     }
 

@@ -1,11 +1,9 @@
-//! Records the recent hiccups of each instance, and finds out whether a failure of a former master was one.
+//! Keeps the recent hiccups of each instance for status output.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::units::Instant;
 
-use crate::drain::{GRACE_PERIOD, Health};
 use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
 
 /// How many hiccups of one instance are kept.
@@ -15,15 +13,6 @@ const LIMIT: usize = 10;
 pub(super) struct Hiccups {
     /// The oldest is first. An instance without any has no entry.
     recent: FxHashMap<InstanceId, VecDeque<Hiccup>>,
-    failures: BTreeMap<InstanceId, Failure>,
-}
-
-/// A failure that has made an instance leave MASTER. It was a hiccup if it ends within the grace period.
-#[derive(Debug)]
-struct Failure {
-    since: Instant,
-    cause: HiccupCause,
-    grace_until: Instant,
 }
 
 impl Hiccups {
@@ -42,36 +31,12 @@ impl Hiccups {
         recent.push_back(hiccup);
     }
 
-    /// Records that an instance has left MASTER `now`, because of a failure that began at `since`.
-    pub(super) fn begin_failure(&mut self, now: Instant, id: InstanceId, since: Instant, cause: HiccupCause) {
-        self.failures.insert(id, Failure { since, cause, grace_until: now + GRACE_PERIOD });
-    }
-
-    /// Returns the instances whose health must be passed to [`Self::record_health`].
-    pub(super) fn failing(&self) -> impl Iterator<Item = InstanceId> {
-        self.failures.keys().copied()
-    }
-
-    pub(super) fn record_health(&mut self, now: Instant, id: InstanceId, health: Health) {
-        let Some(failure) = self.failures.remove(&id).filter(|failure| now <= failure.grace_until) else {
-            return;
-        };
-        match health {
-            Health::Healthy => {
-                self.record(id, Hiccup::new(failure.since, now.since(failure.since), failure.cause))
-            }
-            Health::Failing => drop(self.failures.insert(id, failure)),
-            Health::Lost => {}
-        }
-    }
-
     pub(super) fn of(&self, id: InstanceId) -> Vec<Hiccup> {
         self.recent.get(&id).into_iter().flatten().cloned().collect()
     }
 
     pub(super) fn remove(&mut self, id: InstanceId) {
         self.recent.remove(&id);
-        self.failures.remove(&id);
     }
 }
 

@@ -8,7 +8,7 @@ use super::{AdminOverride, InstanceRef, SavedLease, SavedTakeover, Unmanaged};
 use crate::drain::SavedDrain;
 use crate::takeover::services::Condition;
 use crate::track::SavedCheck;
-use crate::vrrp::{ResumeState, State};
+use crate::vrrp::{InstanceId, ResumeState, State};
 
 /// Everything from which an engine resumes the work of a previous one. The default is a first start.
 ///
@@ -34,6 +34,8 @@ pub struct Resume {
     pub leases: Vec<SavedLease>,
     /// The drains that the kernel still has. [`super::EngineView::save`] leaves this empty.
     pub drains: Vec<SavedDrain>,
+    /// The instances and sync groups whose `notify_drain` was waiting for a client probe.
+    pub delayed_drain_scripts: Vec<InstanceId>,
     /// The previous VRRP process died during a shutdown, so no service may be started.
     pub is_stopping: bool,
 }

@@ -23,7 +23,7 @@ use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::takeover_status::TakeoverStatus;
 use super::taps::{self, Tap};
 use super::tracking::Tracking;
-use crate::drain::{DrainStatus, Drains};
+use crate::drain::DrainCoordinator;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, ScriptMonitor};
@@ -52,7 +52,7 @@ pub struct EngineView<'a> {
     pub(super) instances: &'a Instances,
     pub(super) groups: &'a SyncGroups,
     pub(super) impairments: &'a Impairments,
-    pub(super) drains: &'a Drains,
+    pub(super) drains: &'a DrainCoordinator,
     pub(super) hiccups: &'a Hiccups,
     pub(super) operator: &'a Operator,
     pub(super) takeovers: &'a Coordinator,
@@ -104,10 +104,17 @@ impl<'a> EngineView<'a> {
         self.drains.draining_vips()
     }
 
-    /// Returns when the drain of an instance ends at the latest, if it is draining.
-    pub fn drain_end(self, id: InstanceId) -> Option<Instant> {
-        let DrainStatus::Draining { until, .. } = self.drains.status(id)? else { return None };
-        Some(until)
+    /// Returns each member of a sync group that has `drain_connections`, with the ID of its group.
+    pub fn groups_of_draining_instances(self) -> impl Iterator<Item = (InstanceId, InstanceId)> {
+        let may_drain = move |slot: &Slot| self.instances[*slot].settings().drain_connections.is_some();
+        let slots = self.instances.slots().filter(may_drain);
+        slots.filter_map(move |slot| Some((self.instances.id(slot), self.groups.id_of(slot)?)))
+    }
+
+    /// Whether a `notify_drain` script may wait for a client probe, so that the engine needs
+    /// [`crate::drain::DrainEvent::ClientProbes`].
+    pub fn needs_probe_reports(self) -> bool {
+        self.drains.needs_probes()
     }
 
     /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.
@@ -327,6 +334,7 @@ impl<'a> EngineView<'a> {
             takeovers: self.saved_takeovers().unwrap_or_default(),
             leases: self.leases().collect(),
             drains: Vec::new(),
+            delayed_drain_scripts: Vec::new(),
             is_stopping: self.takeovers.is_shutting_down(),
         }
     }

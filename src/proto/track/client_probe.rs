@@ -182,9 +182,9 @@ impl ClientProbeMonitor {
     pub const SHORT_PAUSE: Duration = Duration::from_secs(60);
 
     /// Returns how long after a move its verification fails at the latest, if no run succeeds.
-    pub fn longest_verification(timing: ClientProbeTiming, acts_on_master: bool) -> Duration {
-        let startup_time = if acts_on_master { Self::STARTUP_TIME } else { Duration::ZERO };
-        timing.time_to_fail().max(startup_time + Self::LAST_RUN_TIME) + Self::LAST_RUN_TIME
+    pub fn longest_verification(&self) -> Duration {
+        let startup_time = if self.acts_on_master { Self::STARTUP_TIME } else { Duration::ZERO };
+        self.timing.time_to_fail().max(startup_time + Self::LAST_RUN_TIME) + Self::LAST_RUN_TIME
     }
 
     pub fn new(now: Instant, timing: ClientProbeTiming) -> Self {

@@ -8,8 +8,8 @@ use vrrpd_model::units::Instant;
 
 use super::announce_limit::AnnounceLimit;
 use super::context::Context;
-use super::reason::Reason;
 use super::timing::next_period;
+use super::transition::{TakeoverKind, Transition};
 use super::vips::{Vips, push_announcements};
 
 /// The time that a preempted master is given to remove its VIPs.
@@ -52,7 +52,10 @@ impl Bursts {
     /// Schedules one more announcement if the instance may have preempted a master with the same virtual MAC address.
     /// That master's kernel replies to the first burst, which moves the address back to its switch port.
     pub(super) fn follow_preemption(&mut self, cx: &Context<'_>) {
-        let may_have_preempted = matches!(cx.election.reason(), Reason::Preempted(..) | Reason::Group);
+        let may_have_preempted = matches!(
+            cx.election.last_transition(),
+            Transition::TookOver(TakeoverKind::Preemption(_) | TakeoverKind::WithGroup)
+        );
         if may_have_preempted && cx.settings().own_interfaces().next().is_some() {
             self.after_yield = Some(cx.now + YIELD_TIME);
         }

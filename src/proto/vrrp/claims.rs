@@ -19,7 +19,6 @@ use super::conflict_monitor::ConflictMonitor;
 use super::conflicts::{Conflicts, Timing};
 use super::context::Context;
 use super::log_limiter::PacketMessage;
-use super::reason::Reason;
 use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::suspicion::Suspicion;
 use super::vips::{Vips, push_announcements};
@@ -114,7 +113,7 @@ impl Claims {
         cx: &mut Context<'_>,
     ) {
         // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
-        if bursts.is_second_pending() && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_))) {
+        if bursts.is_second_pending() && cx.election.last_transition().follows_silence() {
             self.probe_other_master(cx.now, seen.probe, Some(seen.claim.mac), cx.settings(), monitor);
         }
         if bursts.covers_release(cx) || self.is_claimed() {

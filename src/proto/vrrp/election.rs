@@ -18,6 +18,7 @@ use super::contest::Contest;
 use super::effect::Effect;
 use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::known_master::KnownMaster;
+use super::leave::{Farewell, LeaveCause, Left, NextState, Winner};
 use super::log_limiter::PacketMessage;
 use super::other_masters::{OtherMaster, OtherMasters};
 use super::phase::{LeaseStatus, Phase};
@@ -27,6 +28,7 @@ use super::state::{AdminState, Peer, State, StepDown};
 use super::switchover_role::SwitchoverRole;
 use super::takeover_cause::TakeoverCause;
 use super::timing::{ANSWER_GAP, arrival_time, release_answer_gap};
+use super::transition::{TakeoverKind, Transition, WithholdCause};
 use super::wait::Wait;
 use crate::packet::{Datagram, ReceivedAdvert};
 
@@ -53,8 +55,9 @@ pub struct Election {
     name: Arc<str>,
     conditions: InstanceConditions,
     phase: Phase,
-    /// The reason for the last state change.
-    reason: Reason,
+    last_transition: Transition,
+    /// How the instance has left MASTER, until it is MASTER again. A further transition may follow in the same event.
+    left: Option<Left>,
     master: KnownMaster,
     stalls: StallDetector,
     /// End of `vrrp_startup_delay`.
@@ -81,7 +84,8 @@ impl Election {
             name: settings.name.as_str().into(),
             conditions: InstanceConditions::without_source(settings.priority),
             phase: Phase::Init,
-            reason: Reason::Start,
+            last_transition: Transition::Started,
+            left: None,
             master: KnownMaster::none(settings.advert_interval),
             stalls: StallDetector::default(),
             quiet_until,
@@ -169,19 +173,23 @@ impl Election {
                 warn!(instance = %self.name, "no other node has taken over yet; removing the VIPs");
             }
             self.send_last_advert(handover, now, out);
-            out.apply(self, Effect::RemoveVips);
-        } else if self.is_master() {
-            self.send_resignation(now, out);
-            out.apply(self, Effect::RemoveVips);
         }
 
+        if self.is_master() {
+            self.leave(now, LeaveCause::Shutdown, out);
+        } else {
+            self.enter_init(now, Transition::Stopped);
+        }
+    }
+
+    fn enter_init(&mut self, now: Instant, transition: Transition) {
         if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
             self.after_stop = Some(self.watch_rules().watch(Some(peer), now, interval));
         }
         self.master.forget();
         self.has_run |= self.phase != Phase::Init;
         self.phase = Phase::Init;
-        self.reason = Reason::Stop;
+        self.last_transition = transition;
     }
 }
 
@@ -195,11 +203,11 @@ impl Election {
         let starts_as_master = is_owner && is_ordinary && self.settings.initial_state == InitialState::Master;
 
         if self.has_run || !starts_as_master {
-            self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
+            self.enter_backup(now, Wait::MasterDown, Transition::Started, out);
         } else if self.is_quiet(now) {
             self.phase = Phase::Backup(BackupTimer::start(self.quiet_until, Wait::OwnInterval));
         } else if self.grouped {
-            self.enter_backup(now, Wait::OwnInterval, Reason::Start, out);
+            self.enter_backup(now, Wait::OwnInterval, Transition::Started, out);
         } else {
             self.become_master(now, out);
         }
@@ -208,8 +216,8 @@ impl Election {
 
 /// Backup (§6.4.2).
 impl Election {
-    fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
-        self.reason = why;
+    fn enter_backup(&mut self, now: Instant, wait: Wait, transition: Transition, out: &mut dyn Effects) {
+        self.last_transition = transition;
         let is_initial = self.phase == Phase::Init;
         self.phase = Phase::Backup(BackupTimer::start(now.max(self.quiet_until), wait));
         info!(instance = %self.name, "Entering BACKUP STATE{}", if is_initial { " (init)" } else { "" });
@@ -331,7 +339,8 @@ impl Election {
         self.master.use_own_interval(self.settings.advert_interval);
         let cause = self.backup().takeover_cause(now);
         let why = cause.as_ref().map_or("address owner".to_owned(), ToString::to_string);
-        self.reason = cause.as_ref().map_or(Reason::Start, TakeoverCause::reason);
+        self.last_transition =
+            Transition::TookOver(cause.as_ref().map_or(TakeoverKind::Owner, TakeoverCause::kind));
 
         self.enter_master_phase(now, cause.and_then(|cause| cause.preempted()));
         self.send(now, WirePriority::Is(self.conditions.priority), out);
@@ -352,6 +361,7 @@ impl Election {
 impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant, preempted: Option<IpAddr>) {
         self.master.record_takeover();
+        self.left = None;
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
@@ -427,11 +437,13 @@ impl Election {
         }
     }
 
-    /// Sends priority 0, except during `vrrp_startup_delay`.
-    pub(super) fn send_resignation(&self, now: Instant, out: &mut dyn Effects) {
-        if !self.is_quiet(now) {
-            self.send_priority_zero(out);
+    /// Sends priority 0, except during `vrrp_startup_delay`. Returns whether it has.
+    pub(super) fn send_resignation(&self, now: Instant, out: &mut dyn Effects) -> bool {
+        if self.is_quiet(now) {
+            return false;
         }
+        self.send_priority_zero(out);
+        true
     }
 
     fn send_priority_zero(&self, out: &mut dyn Effects) {
@@ -520,27 +532,20 @@ impl Election {
         if self.settings.higher_prio_send_advert {
             self.advertise(now, out);
         }
-        self.yield_to(now, peer, interval, out);
+        self.yield_to(now, Winner::new(peer, interval), out);
     }
 
-    /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
-    /// already.
-    fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
-        out.apply(self, Effect::RemoveVips);
-        self.master.accept(peer, interval);
-        self.master.record_advert(peer.address, now);
-
+    /// Leaves MASTER for a router that has advertised as MASTER.
+    fn yield_to(&mut self, now: Instant, master: Winner, out: &mut dyn Effects) {
         let was_offered = self.handover().is_some_and(Handover::is_offer);
-        let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
-            self.switchover_role.reason(Some(peer.into()))
+        let cause = if was_offered || self.conditions.admin_state == AdminState::Yielding {
+            LeaveCause::Succeeded(master)
         } else if self.is_listening() {
-            Reason::Stalled
+            LeaveCause::Stalled(Some(master))
         } else {
-            Reason::HigherPriority(peer.address, peer.priority)
+            LeaveCause::Outranked(master)
         };
-        let has_resigned = self.handover().is_some_and(Handover::has_successor_resigned);
-        let wait = if has_resigned { Wait::Skew } else { Wait::MasterDown };
-        self.enter_backup(now, wait, why, out);
+        self.leave(now, cause, out);
     }
 
     /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
@@ -585,13 +590,34 @@ impl Election {
         timer.take_answer_slot(now, gap, by_advert)
     }
 
-    /// Makes a master send priority 0, release its VIPs and enter BACKUP. It becomes MASTER again after `wait`
-    /// unless a peer does.
-    fn resign(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
-        if self.is_master() {
-            self.send_resignation(now, out);
-            out.apply(self, Effect::RemoveVips);
-            self.enter_backup(now, wait, why, out);
+    /// Gives up the VIPs and leaves MASTER. [`Self::left`] then tells how. It does nothing in another state.
+    pub(crate) fn leave(&mut self, now: Instant, cause: LeaveCause, out: &mut dyn Effects) {
+        if !self.is_master() {
+            return;
+        }
+        let handover = self.handover();
+        let was_stalled = self.is_stalled(now);
+
+        // The advert comes first, so that a backup's skew time runs while this node removes the VIPs.
+        let has_resigned = match cause.farewell(handover.is_some(), was_stalled) {
+            Farewell::Silent => false,
+            Farewell::Resignation => self.send_resignation(now, out),
+            Farewell::ResignationOnRemainingLink => self.send_release(self.conditions.release_path, out),
+        };
+        out.apply(self, Effect::RemoveVips);
+
+        if let Some(Winner { peer, interval, .. }) = cause.winner() {
+            self.master.accept(peer, interval);
+            self.master.record_advert(peer.address, now);
+        }
+
+        let has_waited = handover.is_some_and(|handover| !handover.is_overlapping());
+        let left = Left { cause, has_resigned, was_stalled, has_waited, role: self.switchover_role };
+        self.left = Some(left);
+        match cause.next_state(handover) {
+            NextState::Init => self.enter_init(now, Transition::Left(left)),
+            NextState::Fault => self.enter_fault(now, Transition::Left(left), out),
+            NextState::Backup(wait) => self.enter_backup(now, wait, Transition::Left(left), out),
         }
     }
 }
@@ -618,10 +644,9 @@ impl Election {
         let faulty = !self.conditions.faults.is_empty();
         let waiting = self.conditions.waiting;
         match self.phase {
-            Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, out),
+            Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, Transition::Faulted, out),
             Phase::Master(_) | Phase::Leaving(_) if faulty => {
-                self.release_under(before, out);
-                self.enter_fault(now, out);
+                self.leave_on(before.path, now, LeaveCause::Fault, out)
             }
             Phase::Init if !waiting => self.leave_init(now, out),
             Phase::Fault(_) if !faulty && !waiting => self.leave_fault(now, out),
@@ -629,9 +654,7 @@ impl Election {
                 self.phase = Phase::Fault(self.watch_rules().watch(None, now, self.master.interval()))
             }
             Phase::Master(_) | Phase::Leaving(_) if !self.conditions.may_be_master() => {
-                self.release_under(before, out);
-                let why = self.switchover_role.unheard_reason(Reason::Maintenance);
-                self.enter_backup(now, Wait::MasterDown, why, out);
+                self.leave_on(before.path, now, LeaveCause::Maintenance, out)
             }
             Phase::Master(_) | Phase::Leaving(_) => {
                 if let Some(path) = &before.path {
@@ -648,37 +671,32 @@ impl Election {
         }
     }
 
-    /// Removes the VIPs, routes and rules that the instance held before its conditions changed. First sends a priority
-    /// 0 advert, if any interface can still carry it.
-    fn release_under(&mut self, before: InstanceConditions, out: &mut dyn Effects) {
-        let conditions = std::mem::replace(&mut self.conditions, before);
-        // During a handover, a priority 0 advert would restart the backups' skew time.
-        if !self.is_handing_over() {
-            self.send_release(conditions.release_path, out);
-        }
-        out.apply(self, Effect::RemoveVips);
-        self.conditions = conditions;
+    /// Leaves MASTER because of new conditions. `held` has the source address, VIPs, routes and rules from before.
+    fn leave_on(&mut self, held: Option<Path>, now: Instant, cause: LeaveCause, out: &mut dyn Effects) {
+        let path = std::mem::replace(&mut self.conditions.path, held);
+        self.leave(now, cause, out);
+        self.conditions.path = path;
     }
 
     /// Sends a priority 0 advert on the given interface, if any, to tell peers that this master resigns. It is sent
-    /// even during `vrrp_startup_delay`.
-    fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn Effects) {
-        if let Some(release_path) = release_path
-            && let Some(path) = &mut self.conditions.path
-        {
-            path.interface = release_path.interface;
-            self.send_priority_zero(out);
-        }
+    /// even during `vrrp_startup_delay`. Returns whether there was an interface.
+    fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn Effects) -> bool {
+        let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) else {
+            return false;
+        };
+        path.interface = release_path.interface;
+        self.send_priority_zero(out);
+        true
     }
 
-    fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn enter_fault(&mut self, now: Instant, transition: Transition, out: &mut dyn Effects) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         self.phase = Phase::Fault(self.watch_rules().watch(
             self.backup().active_master(),
             now,
             self.master.interval(),
         ));
-        self.reason = Reason::Fault;
+        self.last_transition = transition;
         self.master.forget();
         warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
         out.apply(self, Effect::Entered(State::Fault));
@@ -690,14 +708,14 @@ impl Election {
             out.apply(self, Effect::AnnounceSource);
         }
         self.master.use_own_interval(self.settings.advert_interval);
-        self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
+        self.enter_backup(now, Wait::MasterDown, Transition::Recovered, out);
     }
 
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP, route or rule.
     pub fn resign_for_removal(&mut self, now: Instant, removed: &str, out: &mut dyn Effects) {
         if self.is_master() {
             warn!(instance = %self.name, "{removed} was removed by another process; returning to BACKUP");
-            self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
+            self.leave(now, LeaveCause::ResourceRemoved, out);
         }
     }
 }
@@ -841,7 +859,7 @@ impl Election {
         } else if !self.stays_by_lease(now, peer, advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
             self.send_parting_advert(now, Some(peer), out);
-            self.yield_to(now, peer, advert.interval, out);
+            self.yield_to(now, Winner::new(peer, advert.interval), out);
         }
     }
 
@@ -850,8 +868,7 @@ impl Election {
         if let Phase::Master(timer) = &self.phase
             && self.stalls.detect_replacement(now, &self.settings, timer)
         {
-            out.apply(self, Effect::RemoveVips);
-            self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
+            self.leave(now, LeaveCause::Stalled(None), out);
         }
     }
 }
@@ -875,27 +892,20 @@ impl Election {
     /// Leaves MASTER because another member of its sync group has left it, or because an overlap has ended.
     pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn Effects) {
         if how == StepDown::Resign {
-            self.resign(now, Wait::Skew, Reason::Group, out);
+            self.leave(now, LeaveCause::GroupResigned, out);
         } else if let Some(handover) = self.handover()
             && let Some(Successor { peer, interval }) = handover.successor()
         {
             self.send_last_advert(handover, now, out);
-            self.yield_to(now, peer, interval, out);
-        } else if self.is_master() {
-            out.apply(self, Effect::RemoveVips);
-            self.enter_backup(now, Wait::MasterDown, self.switchover_role.unheard_reason(Reason::Group), out);
+            self.yield_to(now, Winner::new(peer, interval), out);
+        } else {
+            self.leave(now, LeaveCause::GroupLeft, out);
         }
     }
 }
 
 /// Switchover and maintenance.
 impl Election {
-    /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
-    /// [`AdminState::Hold`].
-    pub fn hand_over(&mut self, now: Instant, out: &mut dyn Effects) {
-        self.resign(now, Wait::Handover, self.switchover_role.reason(None), out);
-    }
-
     pub fn switchover_role(&self) -> SwitchoverRole {
         self.switchover_role
     }
@@ -935,8 +945,8 @@ impl Election {
 
     /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
     /// time of the lowest priority.
-    pub(crate) fn handover_time(&self) -> Duration {
-        self.backup().waits().of(Wait::Handover)
+    pub(crate) fn successor_wait(&self) -> Duration {
+        self.backup().waits().of(Wait::Successor)
     }
 
     /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
@@ -1098,7 +1108,7 @@ impl Election {
         if self.is_master() && !self.is_withheld {
             out.apply(self, Effect::RemoveVips);
             self.is_withheld = true;
-            self.reason = self.switchover_role.withholding_reason(challenger);
+            self.last_transition = Transition::Withheld(WithholdCause::new(self.switchover_role, challenger));
             info!(instance = %self.name, "withholding the VIPs until the services run");
             out.apply(self, Effect::ReportState);
         }
@@ -1109,9 +1119,9 @@ impl Election {
     pub fn allow_vips(&mut self, out: &mut dyn Effects) {
         let was_withheld = std::mem::take(&mut self.is_withheld);
         if was_withheld && self.is_master() {
-            if let Reason::HigherPriority(..) = self.reason {
+            if let Transition::Withheld(cause @ WithholdCause::Challenger(_)) = &mut self.last_transition {
                 // The preemption has been cancelled or refused.
-                self.reason = Reason::Services;
+                *cause = WithholdCause::Services;
             }
             if self.is_advertising() {
                 out.apply(self, Effect::AddVips);
@@ -1121,17 +1131,11 @@ impl Election {
         }
     }
 
-    /// Leaves MASTER because the services cannot run on this node. If no peer takes over, the instance
-    /// becomes MASTER again after the master-down interval.
-    pub fn resign_for_services(&mut self, now: Instant, out: &mut dyn Effects) {
-        self.resign(now, Wait::MasterDown, Reason::Services, out);
-    }
-
     pub fn lease(&self) -> LeaseStatus {
         self.lease
     }
 
-    /// Gives access to the lease. A master that no longer has a valid one must then call [`Self::leave_without_lease`].
+    /// Gives access to the lease. A master that no longer has a valid one must then leave that state.
     pub fn lease_mut(&mut self) -> &mut LeaseStatus {
         &mut self.lease
     }
@@ -1150,10 +1154,11 @@ impl Election {
             && let Some(&winner) = self.winner(now)
         {
             self.contest().log_loss(winner.peer());
-            self.send_resignation(now, out);
-            self.yield_to(now, winner.peer(), winner.interval(), out);
+            let master =
+                Winner { peer: winner.peer(), interval: winner.interval(), awaits_resignation: true };
+            self.yield_to(now, master, out);
         } else {
-            self.resign(now, Wait::Challenger, Reason::HigherPriority(peer.address, peer.priority), out);
+            self.leave(now, LeaveCause::LeaseRequested(peer), out);
         }
     }
 
@@ -1177,19 +1182,6 @@ impl Election {
             self.contest().log_win_by_lease(peer);
         }
         stays
-    }
-
-    /// Leaves MASTER and removes the VIPs at once, because this node's etcd lease has ended.
-    pub fn leave_without_lease(&mut self, now: Instant, out: &mut dyn Effects) {
-        if !self.is_master() {
-            return;
-        }
-
-        if !self.is_stalled(now) {
-            self.send_resignation(now, out);
-        }
-        out.apply(self, Effect::RemoveVips);
-        self.enter_backup(now, Wait::Skew, Reason::Lease, out);
     }
 }
 
@@ -1242,8 +1234,18 @@ impl Election {
         now < self.quiet_until
     }
 
+    /// Returns the cause of the last state change in its form for output.
     pub fn reason(&self) -> Reason {
-        self.reason
+        self.last_transition.reason()
+    }
+
+    pub(crate) fn last_transition(&self) -> Transition {
+        self.last_transition
+    }
+
+    /// Returns how the instance has left MASTER. `None` if it is MASTER, or has never been.
+    pub(crate) fn left(&self) -> Option<Left> {
+        self.left
     }
 
     pub fn priority(&self) -> Priority {

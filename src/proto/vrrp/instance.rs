@@ -28,12 +28,12 @@ use super::election_call::{CallSpacing, ElectionCalls};
 use super::fast_handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::notifier::{Notifier, notice};
-use super::reason::Reason;
 use super::resources::HeldResources;
 use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::state::{AdminState, Peer, ResumeState, State};
 use super::switchover_role::SwitchoverRole;
 use super::timing::min_peer_timeout;
+use super::transition::Transition;
 use super::vips::{Vips, remove_resources};
 use crate::packet::{Datagram, ReceivedAdvert};
 
@@ -182,7 +182,7 @@ impl Instance {
         // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
         let may_be_ahead = self.is_from_reload
             && is_in_maintenance
-            && self.election.reason() == Reason::Start
+            && self.election.last_transition() == Transition::Started
             && self.election.known_master().last_priority().is_none();
         match self.election.adverts(now) {
             Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
@@ -497,7 +497,7 @@ impl Instance {
     pub fn receive(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         self.advert_cache.invalidate();
         let state = self.state();
-        let is_starting = state == State::Init && self.election.reason() != Reason::Stop;
+        let is_starting = state == State::Init && self.election.last_transition() == Transition::Started;
         if self.election.is_quiet(now) || is_starting || self.is_own_advert(now, datagram) {
             return;
         }

@@ -5,8 +5,6 @@ use std::net::IpAddr;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Priority, WirePriority};
 
-use super::reason::Reason;
-use super::state::Peer;
 use crate::packet::ReceivedAdvert;
 
 /// What an instance does for an operator command that moves its VIPs.
@@ -52,22 +50,9 @@ impl SwitchoverRole {
         self == Self::Reclaiming { overrules: true }
     }
 
-    /// Returns why a master withholds its VIPs. `challenger` is the master for which its services are stopping, if any.
-    pub(super) fn withholding_reason(self, challenger: Option<Peer>) -> Reason {
-        match (self, challenger) {
-            (Self::Leaving { .. }, _) => self.reason(None),
-            (_, Some(Peer { address, priority })) => Reason::HigherPriority(address, priority),
-            (_, None) => Reason::Services,
-        }
-    }
-
-    /// Returns the reason for leaving MASTER without an advert from a successor, which is `usual` except in an
-    /// automatic switchover.
-    pub(super) fn unheard_reason(self, usual: Reason) -> Reason {
-        match self {
-            Self::Leaving { purpose: MovePurpose::Failover, .. } => Reason::ClientProbe(None),
-            _ => usual,
-        }
+    /// Returns why the VIPs are moving to a peer, if they are.
+    pub(crate) fn purpose(self) -> Option<MovePurpose> {
+        if let Self::Leaving { purpose, .. } = self { Some(purpose) } else { None }
     }
 
     /// Whether the VIPs are moving, and the sender of `advert` must not get them.
@@ -78,16 +63,6 @@ impl SwitchoverRole {
         let needs_all_vips = needs_all_vips_below.is_some_and(|limit| priority < limit);
         let is_listed = |vip| advert.listing.iter().any(|listed| listed == vip);
         refuses.contains(priority) || needs_all_vips && !settings.advertised_vips().all(is_listed)
-    }
-
-    /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.
-    pub(super) fn reason(self, peer: Option<(IpAddr, Priority)>) -> Reason {
-        match self {
-            Self::Leaving { purpose: MovePurpose::Failover, .. } => Reason::ClientProbe(peer),
-            Self::Leaving { purpose: MovePurpose::Maintenance, .. } => peer
-                .map_or(Reason::Maintenance, |(from, priority)| Reason::MaintenanceHandover(from, priority)),
-            _ => Reason::Switchover(peer),
-        }
     }
 }
 

@@ -8,8 +8,8 @@ use vrrpd_model::units::Instant;
 use super::backup_timer::BackupTimer;
 use super::known_master::KnownMaster;
 use super::predecessor::Predecessor;
-use super::reason::Reason;
 use super::switchover_role::SwitchoverRole;
+use super::transition::TakeoverKind;
 use super::wait::{Wait, Waits};
 
 /// The circumstances in which a backup would become MASTER at one moment. It is displayed as the reason for the log.
@@ -34,25 +34,24 @@ impl TakeoverCause {
         Self { now, timer, has_timer_expired, master, is_reclaiming: role.is_reclaiming() }
     }
 
-    /// Returns the reason for status output.
-    pub(super) fn reason(&self) -> Reason {
-        let preempted =
-            self.timer.lower_master().map(|lower| Reason::Preempted(lower.address, lower.priority));
+    pub(super) fn kind(&self) -> TakeoverKind {
+        let preempted = self.timer.lower_master().map(TakeoverKind::Preemption);
         if self.is_reclaiming
             && let Some(preempted) = preempted
         {
             return preempted;
         }
         if !self.has_timer_expired {
-            // The timer of another member of the sync group has expired.
-            return Reason::Group;
+            return TakeoverKind::WithGroup;
         }
 
         match (self.timer.wait(), self.master_address(), preempted) {
-            (Wait::Skew, Some(from), _) => Reason::Release(from),
-            (Wait::OwnInterval, ..) => Reason::Start,
+            (Wait::Skew, Some(from), _) => TakeoverKind::Resignation(from),
+            (Wait::OwnInterval, ..) => TakeoverKind::Owner,
             (_, _, Some(preempted)) => preempted,
-            (_, from, None) => Reason::MasterDown(self.now.since(self.timer.since()), from),
+            (_, last_master, None) => {
+                TakeoverKind::MasterDown { silence: self.now.since(self.timer.since()), last_master }
+            }
         }
     }
 
@@ -93,7 +92,9 @@ impl fmt::Display for TakeoverCause {
 
         match (self.timer.wait(), self.master_address()) {
             (Wait::Skew, Some(from)) => write!(f, "{from} stepped down"),
-            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => f.write_str("no other node took over"),
+            (Wait::Successor | Wait::Deferred | Wait::Challenger, _) => {
+                f.write_str("no other node took over")
+            }
             (_, Some(from)) => {
                 write!(f, "no advert from a higher-priority master; the last master was {from}")
             }

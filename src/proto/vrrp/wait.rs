@@ -7,11 +7,11 @@ use vrrpd_model::units::{AdvertInterval, Priority, master_down, skew};
 
 /// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
 /// the protocol's own delay is too short for a busy peer to take over.
-const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
+const MIN_SUCCESSOR_WAIT: Duration = Duration::from_millis(250);
 
-/// Replaces [`MIN_HANDOVER_TIME`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
+/// Replaces [`MIN_SUCCESSOR_WAIT`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
 /// member, or to take over without etcd (`on_store_loss vrrp`).
-const MIN_LEASED_HANDOVER_TIME: Duration = Duration::from_secs(3);
+const MIN_LEASED_SUCCESSOR_WAIT: Duration = Duration::from_secs(3);
 
 /// The priority from which a node computes its skew time when the peer that it switched over to has failed. Healthy
 /// backups then take over before this node, and backups with failed services (priority 1) after it.
@@ -29,7 +29,7 @@ pub(super) enum Wait {
     /// Wait for Skew_Time, because the master sent priority 0 or this instance resigned.
     Skew,
     /// After releasing the VIPs for a peer, wait as long as the lowest-priority peer may need to become MASTER.
-    Handover,
+    Successor,
     /// After a switchover whose new master has failed, wait until the other backups have had time to become MASTER.
     /// Only those with the lowest priorities wait longer.
     Deferred,
@@ -74,7 +74,7 @@ impl<'a> Waits<'a> {
         match wait {
             Wait::MasterDown => self.master_down(interval),
             Wait::Skew => skew(priority, interval),
-            Wait::Handover => self.handover_time(),
+            Wait::Successor => self.successor_wait(),
             Wait::Deferred => skew(priority.min(Priority::clamped(DEFERRED_PRIORITY)), interval),
             Wait::Challenger => self.master_down(interval) + LEASE_ACQUIRE_TIME,
             Wait::OwnInterval => self.settings.advert_interval.duration(),
@@ -91,14 +91,14 @@ impl<'a> Waits<'a> {
     }
 
     /// Returns the skew time of the lowest priority, with the time for the peer's prerequisite.
-    fn handover_time(self) -> Duration {
-        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
+    fn successor_wait(self) -> Duration {
+        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_SUCCESSOR_WAIT);
         match self.prerequisite {
             // A peer that finds the lease still held waits its skew time again, and must then acquire the lease.
-            Prerequisite::Lease => (time * 2 + LEASE_ACQUIRE_TIME).max(MIN_LEASED_HANDOVER_TIME),
+            Prerequisite::Lease => (time * 2 + LEASE_ACQUIRE_TIME).max(MIN_LEASED_SUCCESSOR_WAIT),
             // Without a margin, this node and a peer at priority 1 would become MASTER together and both start their
             // services.
-            Prerequisite::Services => time + MIN_HANDOVER_TIME,
+            Prerequisite::Services => time + MIN_SUCCESSOR_WAIT,
             Prerequisite::None => time,
         }
     }

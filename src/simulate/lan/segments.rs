@@ -108,19 +108,18 @@ pub(super) fn perform(
 ) -> Option<DrainEvent> {
     let clock_lag = hosts[host].clock_lag;
     match action {
-        DrainAction::Forward { target, to, until, .. } => {
-            let until = *until;
-            let rules = Rules { target: target.clone(), forward_to: Some(*to), until: until + clock_lag };
+        DrainAction::Forward { request, target, to, until, .. } => {
+            let rules = Rules { target: target.clone(), forward_to: Some(*to), until: *until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
-            return Some(DrainEvent::Forwarding { instance, until, needs_confirmation: false });
+            return Some(DrainEvent::Forwarding { instance, request: *request, needs_confirmation: false });
         }
-        DrainAction::Withhold { target, until } => {
+        DrainAction::Withhold { request, target, until } => {
             let rules = Rules { target: target.clone(), forward_to: None, until: *until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
-            return Some(DrainEvent::Forwarding { instance, until: *until, needs_confirmation: false });
+            return Some(DrainEvent::Forwarding { instance, request: *request, needs_confirmation: false });
         }
         DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
-        DrainAction::Keep { target, until } => hosts[host].tcp.keep(target, *until + clock_lag),
+        DrainAction::Keep { target, until, .. } => hosts[host].tcp.keep(target, *until + clock_lag),
         DrainAction::Release(target) => hosts[host].tcp.release(target),
         DrainAction::DropRefusals { target, drops_syns } => {
             let refusals = Refusals { target: target.clone(), drops_syns: *drops_syns };

@@ -97,8 +97,9 @@ impl Backlog {
             DrainAction::Prepare { target, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Prepare { target, until }));
             }
-            DrainAction::Forward { target, to, is_resumed, until, was_draining } => {
+            DrainAction::Forward { request, target, to, is_resumed, until, was_draining } => {
                 push(DrainStep::ChangeRules(RuleChange::Forward {
+                    request,
                     target,
                     to,
                     is_resumed,
@@ -106,14 +107,14 @@ impl Backlog {
                     was_draining,
                 }));
             }
-            DrainAction::Withhold { target, until } => {
-                push(DrainStep::ChangeRules(RuleChange::Withhold { target, until }));
+            DrainAction::Withhold { request, target, until } => {
+                push(DrainStep::ChangeRules(RuleChange::Withhold { request, target, until }));
             }
             DrainAction::ConfirmForwarding => push(DrainStep::ChangeRules(RuleChange::ConfirmForwarding)),
             DrainAction::StopForwarding => push(DrainStep::ChangeRules(RuleChange::StopForwarding)),
-            DrainAction::Keep { target, until } => {
+            DrainAction::Keep { request, target, until } => {
                 for vips in target.vips().chunks(CHANGES_PER_SLICE) {
-                    push(DrainStep::Keep { target: target.clone(), vips: vips.to_vec(), until });
+                    push(DrainStep::Keep { request, target: target.clone(), vips: vips.to_vec(), until });
                 }
             }
             DrainAction::Release(target) => {

@@ -13,7 +13,8 @@ use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Instant};
 use vrrpd_proto::drain::{
-    ConnectionCount, CountTarget, DrainEvent, DrainTarget, KernelSupport, OutgoingSignal, SavedDrain,
+    ConnectionCount, CountTarget, DrainEvent, DrainTarget, KernelSupport, OutgoingSignal, RequestId,
+    SavedDrain,
 };
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
@@ -31,6 +32,7 @@ const REFUSALS_TIMEOUT: Duration = Duration::from_millis(25);
 pub(super) enum DrainStep {
     ChangeRules(RuleChange),
     Keep {
+        request: RequestId,
         target: Arc<DrainTarget>,
         vips: Vec<IpAddr>,
         until: Instant,
@@ -56,8 +58,8 @@ pub(super) struct DrainExecutor {
     count: Option<Task<io::Result<Vec<ConnectionCount>>>>,
     has_count_failed: bool,
     routes: RouteCache,
-    /// The end of the drain for which the kernel has last rejected a step. Its other steps are skipped.
-    rejected: Option<(InstanceId, Instant)>,
+    /// The request of which the kernel has last rejected a step. Its other steps are skipped.
+    rejected: Option<RequestId>,
     events: VecDeque<DrainEvent>,
     /// Since when and why the kernel rejects the rules.
     unsupported: Option<(Instant, String)>,
@@ -93,15 +95,15 @@ impl DrainExecutor {
                 let ticket = firewall.change_drain_rules(instance, change);
                 return is_awaited.then_some((ticket, DrainScope::MAX_WAIT_FOR_RULES));
             }
-            DrainStep::Keep { until, .. } if self.rejected == Some((instance, until)) => {}
-            DrainStep::Keep { target, vips, until } => {
+            DrainStep::Keep { request, .. } if self.rejected == Some(request) => {}
+            DrainStep::Keep { request, target, vips, until } => {
                 if let Err(error) = self.kept.keep(&target, &vips, until) {
                     error!(
                         "cannot add the routes of `drain_connections` on {}: {error}",
                         target.interface_name()
                     );
-                    self.rejected = Some((instance, until));
-                    self.events.push_back(DrainEvent::NotKept { instance, until });
+                    self.rejected = Some(request);
+                    self.events.push_back(DrainEvent::NotKept { instance, request });
                 }
             }
             DrainStep::Release(vips) => {

@@ -335,7 +335,7 @@ impl Executor {
             Action::Script(id, script, ScriptAction::Run { first }) => self.scripts.run(id, &script, first),
             Action::Script(id, _, ScriptAction::Kill(signal)) => self.scripts.kill(id, signal),
             // The worker has written it to the state file.
-            Action::SaveCheck(..) => {}
+            Action::SaveCheck(..) | Action::SaveDrain(..) => {}
         }
         None
     }
@@ -347,10 +347,17 @@ impl Executor {
             }
             DrainAction::Signal(signal) => self.drains.send(&signal),
             // Not queued, so that the first update of the previous process's rules includes all instances.
-            DrainAction::Forward { target, to, is_resumed: is_resumed @ true, until, was_draining } => {
+            DrainAction::Forward {
+                request,
+                target,
+                to,
+                is_resumed: is_resumed @ true,
+                until,
+                was_draining,
+            } => {
                 self.firewall.change_drain_rules(
                     id,
-                    RuleChange::Forward { target, to, is_resumed, until, was_draining },
+                    RuleChange::Forward { request, target, to, is_resumed, until, was_draining },
                 );
             }
             action => self.backlog.push_drain(id, action),

@@ -8,7 +8,6 @@ mod burst;
 mod client_probes;
 mod connection_reset;
 mod default_routes;
-mod drain_notices;
 mod drains;
 mod driver;
 mod etcd_clients;

@@ -4,9 +4,11 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
 use tracing::warn;
 use vrrpd_model::config::{Authentication, NotifyScripts};
 use vrrpd_proto::bfd::SessionUpdate;
+use vrrpd_proto::drain::{DrainProgress, NoticeProgress};
 use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{SavedCheck, ScriptMonitor};
@@ -37,12 +39,14 @@ pub(super) struct Kept {
 pub(super) struct SavedState {
     states: StateWriter,
     takeover_file: TakeoverFile,
+    /// The sync group of each member with `drain_connections`.
+    group_of: FxHashMap<InstanceId, InstanceId>,
 }
 
 impl SavedState {
     pub(super) fn new(states: StateWriter, takeover_file: Option<RunFile>) -> Self {
         let takeover_file = TakeoverFile::open(takeover_file, states.predecessor_saved_takeovers());
-        Self { states, takeover_file }
+        Self { states, takeover_file, group_of: FxHashMap::default() }
     }
 
     pub(super) fn states(&self) -> &StateWriter {
@@ -81,6 +85,7 @@ impl SavedState {
             takeovers: orphans::adopt(takeovers, file, executor.agents()),
             leases: self.states.leases().collect(),
             drains: super::drains::find_saved(engine.model()),
+            delayed_drain_scripts: self.states.take_delayed_drain_scripts(),
             is_stopping,
         }
     }
@@ -116,6 +121,8 @@ impl SavedState {
         for (id, check) in view.probed_checks() {
             checks.push((id, key_of(check.settings()), check_state(check)));
         }
+
+        self.group_of = view.groups_of_draining_instances().collect();
 
         let layout = Layout {
             instances: &instances,
@@ -156,6 +163,9 @@ impl SavedState {
         if let Action::SaveCheck(id, state) = action {
             self.states.record_check(*id, state);
         }
+        if let Action::SaveDrain(id, progress) = action {
+            self.record_drain(*id, *progress);
+        }
 
         // A master that has notified BACKUP or STOP for a `fast_handover` must not be resumed as MASTER.
         let Action::Vrrp(id, action) = action else { return };
@@ -164,6 +174,13 @@ impl SavedState {
             NoticeKind::Entered(state) => self.states.record_state(*id, state, true),
             NoticeKind::Stopped => self.states.record_state(*id, State::Init, false),
             _ => {}
+        }
+    }
+
+    fn record_drain(&self, id: InstanceId, progress: Option<DrainProgress>) {
+        let is_delayed = progress.is_some_and(|progress| progress.notice == NoticeProgress::AwaitingProbe);
+        for owner in std::iter::once(&id).chain(self.group_of.get(&id)) {
+            self.states.record_delayed_drain_script(*owner, is_delayed);
         }
     }
 

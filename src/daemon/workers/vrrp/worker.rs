@@ -23,7 +23,6 @@ use vrrpd_sys::{os, process_settings, resident_code};
 
 use super::client_probes::{CheckedRun, ClientProbes};
 use super::default_routes::DefaultRouteMonitor;
-use super::drain_notices::DrainNotices;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
 use super::probe_results::{ProbeResults, ResultBatch};
@@ -117,7 +116,6 @@ struct Worker {
     sessions: Listener,
     probes: ProbeResults,
     client_probes: ClientProbes,
-    drain_notices: DrainNotices,
     signals: Signals,
     dumps: DumpWriter,
     /// The connection to the rollback process, until the supervisor confirms an upgrade.
@@ -212,7 +210,6 @@ impl Worker {
             sessions,
             probes,
             client_probes: ClientProbes::default(),
-            drain_notices: DrainNotices::default(),
             signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
@@ -228,7 +225,6 @@ impl Worker {
         let engine = worker.driver.engine();
         worker.probes.configure(engine);
         worker.client_probes.configure(kernel::now(), engine);
-        worker.drain_notices.configure(engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
         for change in links {
             worker.handle_link_event(change);
@@ -263,8 +259,10 @@ impl Worker {
         }
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
+        if !resume.drains.is_empty() {
+            self.report_client_probes();
+        }
         self.handle(Event::Start(&resume));
-        self.drain_notices.resume(kernel::now(), self.driver.engine(), self.saved.states());
         // An upgrade may have removed the keyword from the configuration.
         if self.driver.engine().model().global.has_drain_connections || !resume.instances.is_empty() {
             self.executor.sweep_drains();
@@ -312,7 +310,6 @@ impl Worker {
             self.reloader.deadline(),
             self.tap.deadline(),
             self.client_probes.deadline(),
-            self.drain_notices.deadline(),
             self.delayed_stop.map(|(at, _)| at),
         ]);
         let event = async {
@@ -477,10 +474,10 @@ impl Worker {
         }
     }
 
-    fn run_delayed_drain_scripts(&mut self) {
-        let (engine, states) = (self.driver.engine(), self.saved.states());
-        for action in self.drain_notices.take_due(kernel::now(), engine, &self.client_probes, states) {
-            self.executor.perform(action, &mut self.driver, states);
+    /// Tells the engine about any change of the client probes, for which a `notify_drain` script may wait.
+    fn report_client_probes(&mut self) {
+        if let Some(reports) = self.client_probes.take_changed_reports() {
+            self.handle(Event::Drain(DrainEvent::ClientProbes(reports)));
         }
     }
 
@@ -544,10 +541,13 @@ impl Worker {
 
     /// Does a bounded share of everything that is pending: packets, timers, address changes, messages and log output.
     fn turn(&mut self) {
+        // This precedes the timers, one of which may be that of a `notify_drain` script.
+        if !self.client_probes.is_empty() && self.driver.engine().view().needs_probe_reports() {
+            self.report_client_probes();
+        }
         self.handle_packets_and_timers();
         // A timer can change a service or a lease without producing an action.
         self.save_takeovers();
-        self.run_delayed_drain_scripts();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.request_client_probes();
@@ -660,9 +660,7 @@ impl Worker {
                 self.saved.record(&action);
                 self.reporter.record(&action, driver.engine());
                 self.client_probes.record_action(&action);
-                let states = self.saved.states();
-                let action = self.drain_notices.pass(action, driver.engine(), &self.client_probes, states);
-                results.extend(action.and_then(|action| self.executor.perform(action, driver, states)));
+                results.extend(self.executor.perform(action, driver, self.saved.states()));
             });
             let Some(result) = results.pop_front() else { return };
             self.driver.handle(result);
@@ -690,10 +688,13 @@ impl Worker {
         let engine = self.driver.engine();
         self.probes.configure(engine);
         self.client_probes.configure(kernel::now(), engine);
-        self.drain_notices.configure(engine);
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));
+        // A script must not wait for a probe that the reload has removed.
+        if engine.view().needs_probe_reports() {
+            self.report_client_probes();
+        }
     }
 
     /// Whether a reload can now be confirmed: every instance has applied it, and no kernel change is still queued.

@@ -191,7 +191,7 @@ impl Commands {
                 continue;
             }
 
-            let slots = view.groups.unit(slot);
+            let slots = view.groups.election_group(slot);
             // The only member of a sync group is reported under its own name.
             let name = match view.groups.name(slot) {
                 Some(group) if slots.len() > 1 => group,

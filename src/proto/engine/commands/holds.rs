@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 
 use super::admin::AdminStates;
 use crate::engine::instances::Instances;
-use crate::vrrp::{Adverts, Handover, Peer, Reason, Slot, SwitchoverRole};
+use crate::vrrp::{Adverts, Handover, Peer, Slot, SwitchoverRole};
 
 /// The holds of one sync group, or of an instance that is in none.
 pub(in crate::engine) struct Holds<'a> {
@@ -72,9 +72,8 @@ impl<'a> Holds<'a> {
     /// Resumes the hold that a takeover has ended, if the former master has undone its automatic switchover. This node
     /// would otherwise preempt that master, and move the VIPs a third time.
     fn resume_if_overruled(&mut self, slot: Slot) -> bool {
-        let Reason::HigherPriority(master, priority) = self.instances[slot].election().reason() else {
-            return false;
-        };
+        let transition = self.instances[slot].election().last_transition();
+        let Some(Peer { address: master, priority }) = transition.outranked_by() else { return false };
         if !priority.is_owner() {
             return false;
         }

@@ -151,12 +151,12 @@ impl ServiceMove {
         }
         // With `Hold` this node takes the VIP back if no peer keeps it.
         let state = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
-        out.extend(unit.hand_over(self.final_state.with(state)));
+        out.extend(unit.release(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
         let is_clean = unit.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
         let is_brief = self.release && self.is_final() && is_clean;
         let brief =
-            unit.instances().map(|instance| instance.election().handover_time()).max().filter(|_| is_brief);
+            unit.instances().map(|instance| instance.election().successor_wait()).max().filter(|_| is_brief);
         self.until = now + brief.unwrap_or_else(|| time_to_elect(unit));
     }
 

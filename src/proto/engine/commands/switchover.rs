@@ -187,7 +187,7 @@ impl Switchover {
             out.extend(unit.offer(self.since, self.final_state.with(AdminState::Hold)));
             Stage::Offered
         } else {
-            out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
+            out.extend(unit.release(self.final_state.with(AdminState::Hold)));
             Stage::Released
         };
         Ok(self)
@@ -354,9 +354,9 @@ impl Switchover {
                 self.stage = Stage::Released;
                 self.since = now;
                 // With a short advert interval, the wait for a peer's lease outlasts an election.
-                let wait = unit.instances().map(|instance| instance.election().handover_time()).max();
+                let wait = unit.instances().map(|instance| instance.election().successor_wait()).max();
                 self.until = now + wait.unwrap_or_default() + unit.election_timeout();
-                out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
+                out.extend(unit.release(self.final_state.with(AdminState::Hold)));
             }
             // The VIPs were removed without a successor for each of them, so there is an outage to report.
             Stage::Offered if !unit.is_master() && !unit.follows_a_master() => {

@@ -25,8 +25,8 @@ pub(in crate::engine) enum CommandEffect {
     /// Set the administrative state of the instances.
     SetState(Vec<Slot>, AdminOverride),
     /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
-    HandOver(Vec<Slot>),
-    /// Like `HandOver`, but keep the VIPs until a peer has them. The wait for that peer ends at the given time.
+    Release(Vec<Slot>),
+    /// Like `Release`, but keep the VIPs until a peer has them. The wait for that peer ends at the given time.
     Offer(Vec<Slot>, Instant),
     /// Set the part that the instance plays in a switchover.
     SetSwitchoverRole(Slot, SwitchoverRole),
@@ -91,16 +91,16 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the engine requests for a handover: set the instances' administrative state, then release their VIPs.
-    pub(super) fn hand_over(self, state: AdminOverride) -> [CommandEffect; 2] {
-        [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
+    pub(super) fn release(self, state: AdminOverride) -> [CommandEffect; 2] {
+        [self.set_state(state), CommandEffect::Release(self.slots.to_vec())]
     }
 
-    /// Like [`Self::hand_over`], for instances that keep their VIPs until a peer has them (`fast_handover`). The
+    /// Like [`Self::release`], for instances that keep their VIPs until a peer has them (`fast_handover`). The
     /// wait for that peer counts from `start`.
     pub(super) fn offer(self, start: Instant, state: AdminOverride) -> [CommandEffect; 2] {
         let elections = self.instances().map(Instance::election);
         let wait = elections
-            .map(|election| fast_handover::time_to_successor(election).max(election.handover_time()))
+            .map(|election| fast_handover::time_to_successor(election).max(election.successor_wait()))
             .max();
         [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), start + wait.unwrap_or_default())]
     }

@@ -14,6 +14,7 @@ use vrrpd_model::units::{Centiseconds, Family, IfIndex, IfName, MacAddr, Priorit
 
 use super::*;
 use crate::packet::{self, Advert, ChecksumForm, Datagram};
+use crate::vrrp::Reason;
 use crate::vrrp::advert_codec::addresses_to_advertise;
 use crate::vrrp::{Announcement, InterfaceAddress, Notice, Path, ReleasePath};
 use crate::vrrp::{Fault, HeldResources, ResumeState, Routing};

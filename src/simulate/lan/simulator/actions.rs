@@ -74,6 +74,7 @@ impl<W: Observer> Lan<W> {
             }
             Action::Script(_, _, ScriptAction::Kill(_))
             | Action::SaveCheck(..)
+            | Action::SaveDrain(..)
             | Action::MasterChanged(_) => {}
             Action::Service(command) => self.perform_service(host, command),
             Action::Fence(command) => self.perform_fence(host, command),

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tracing::{debug, warn};
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{Family, Instant, MacAddr};
-use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport};
+use vrrpd_proto::drain::{DrainEvent, DrainTarget, KernelSupport, RequestId};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
@@ -32,9 +32,23 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A change of one instance's rules. The variants are those of [`vrrpd_proto::drain::DrainAction`].
 #[derive(Debug, PartialEq)]
 pub enum RuleChange {
-    Prepare { target: Arc<DrainTarget>, until: Instant },
-    Forward { target: Arc<DrainTarget>, to: MacAddr, is_resumed: bool, until: Instant, was_draining: bool },
-    Withhold { target: Arc<DrainTarget>, until: Instant },
+    Prepare {
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
+    Forward {
+        request: RequestId,
+        target: Arc<DrainTarget>,
+        to: MacAddr,
+        is_resumed: bool,
+        until: Instant,
+        was_draining: bool,
+    },
+    Withhold {
+        request: RequestId,
+        target: Arc<DrainTarget>,
+        until: Instant,
+    },
     ConfirmForwarding,
     StopForwarding,
 }
@@ -113,11 +127,12 @@ impl DrainRules {
             RuleChange::Prepare { target, until } => {
                 self.policies.prepared.insert(instance, Prepared { target, until });
             }
-            RuleChange::Forward { target, to, is_resumed, until, was_draining } => {
+            RuleChange::Forward { request, target, to, is_resumed, until, was_draining } => {
                 let needs_confirmation = !is_resumed && self.is_gateway(&target);
                 self.begin(
                     instance,
                     Forwarding {
+                        request,
                         target,
                         to: Some(to),
                         until,
@@ -126,9 +141,15 @@ impl DrainRules {
                     },
                 );
             }
-            RuleChange::Withhold { target, until } => {
-                let forwarding =
-                    Forwarding { target, to: None, until, has_connections: true, needs_confirmation: false };
+            RuleChange::Withhold { request, target, until } => {
+                let forwarding = Forwarding {
+                    request,
+                    target,
+                    to: None,
+                    until,
+                    has_connections: true,
+                    needs_confirmation: false,
+                };
                 self.begin(instance, forwarding);
             }
             RuleChange::ConfirmForwarding => {
@@ -209,10 +230,10 @@ impl DrainRules {
             self.listing = Listing::default();
         }
         for instance in std::mem::take(&mut self.beginning) {
-            if let Some(&Forwarding { until, needs_confirmation, .. }) =
+            if let Some(&Forwarding { request, needs_confirmation, .. }) =
                 self.policies.forwarding.get(&instance)
             {
-                let event = DrainEvent::Forwarding { instance, until, needs_confirmation };
+                let event = DrainEvent::Forwarding { instance, request, needs_confirmation };
                 self.report(DrainReport::Event(event));
             }
         }
@@ -322,7 +343,7 @@ impl DrainRules {
     }
 
     fn report_failure(&self, instance: InstanceId, forwarding: &Forwarding) {
-        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, until: forwarding.until }));
+        self.report(DrainReport::Event(DrainEvent::NotForwarding { instance, request: forwarding.request }));
     }
 
     fn report(&self, report: DrainReport) {

@@ -11,7 +11,7 @@ use rustc_hash::FxHashSet;
 use tracing::debug;
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
-use vrrpd_proto::drain::{DrainTarget, KernelSupport, SavedDrain};
+use vrrpd_proto::drain::{DrainTarget, KernelSupport, RequestId, SavedDrain};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
@@ -34,6 +34,7 @@ pub(super) struct Prepared {
 
 /// An instance whose unknown segments are forwarded.
 pub(super) struct Forwarding {
+    pub(super) request: RequestId,
     pub(super) target: Arc<DrainTarget>,
     /// `None` if the segments are only withheld.
     pub(super) to: Option<MacAddr>,

@@ -69,7 +69,7 @@ impl ActionKind {
             Action::Service(_) | Action::Fence(_) | Action::QueryEtcd(_) | Action::Expire(..) => {
                 Self::Service
             }
-            Action::Drain(..) | Action::CountConnections(_) => {
+            Action::Drain(..) | Action::SaveDrain(..) | Action::CountConnections(_) => {
                 panic!("no node has `drain_connections`: {action:?}")
             }
             Action::MasterChanged(_) => panic!("no node has a `client_probe`: {action:?}"),

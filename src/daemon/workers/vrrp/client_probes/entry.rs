@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::Engine;
+use vrrpd_proto::drain::{ProbeProgress, ProbeReport};
+use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::track::{
     ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey, SkippedLine,
 };
@@ -79,13 +80,17 @@ impl Entry {
         self.monitor.resume(now);
     }
 
-    pub(super) fn awaits_answer(&self) -> bool {
-        self.monitor.awaits_answer()
-    }
-
-    /// Whether runs have been started since the last pause, or the first one against a new master is about to be.
-    pub(super) fn is_running(&self) -> bool {
-        self.monitor.is_running() || self.phase == Phase::FirstOfNewMaster
+    pub(super) fn report(&self, instance: InstanceId) -> ProbeReport {
+        // The first run against a new master is about to start.
+        let is_running = self.monitor.is_running() || self.phase == Phase::FirstOfNewMaster;
+        let progress = if !self.monitor.awaits_answer() {
+            ProbeProgress::Settled
+        } else if is_running {
+            ProbeProgress::Unanswered
+        } else {
+            ProbeProgress::AwaitingMaster
+        };
+        ProbeReport { instance, progress, verification_time: self.monitor.longest_verification() }
     }
 
     /// Whether the instance was MASTER when this entry last saw it.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::VipIndex;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::ProbeReport;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ClientProbeStatus, ClientRun, ProbeKey};
 use vrrpd_proto::vrrp::{Instance, State};
@@ -38,6 +39,7 @@ pub(super) struct ClientProbes {
     /// The instances whose master has changed. They are not in the schedule.
     with_new_master: Vec<InstanceId>,
     nat_check: NatCheck,
+    last_reports: Vec<ProbeReport>,
 }
 
 impl ClientProbes {
@@ -79,15 +81,14 @@ impl ClientProbes {
         self.entries.is_empty()
     }
 
-    /// Whether the instance has a probe that no master has answered since the last change, and that runs once one is
-    /// heard.
-    pub(super) fn awaits_answer(&self, id: InstanceId) -> bool {
-        self.entries.get(&id).is_some_and(Entry::awaits_answer)
-    }
-
-    /// Like [`Self::awaits_answer`], but false while no master is heard.
-    pub(super) fn is_running_unanswered(&self, id: InstanceId) -> bool {
-        self.entries.get(&id).is_some_and(|entry| entry.is_running() && entry.awaits_answer())
+    /// Returns the state of all probes, if it has changed since the last call.
+    pub(super) fn take_changed_reports(&mut self) -> Option<Vec<ProbeReport>> {
+        let reports = self.entries.iter().map(|(id, entry)| entry.report(*id));
+        if reports.clone().eq(self.last_reports.iter().copied()) {
+            return None;
+        }
+        self.last_reports = reports.collect();
+        Some(self.last_reports.clone())
     }
 
     /// Records that this process continues with the instances of an earlier one.

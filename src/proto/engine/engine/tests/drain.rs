@@ -30,15 +30,15 @@ fn the_predecessor_has_the_whole_timeout_to_answer_after_the_rules_are_installed
     handle(&mut engine, 0, Event::Drain(DrainEvent::AdvertSender(sender)));
     receive_advert(&mut engine, 500, 0);
     let takeover = handle(&mut engine, 1_000, Event::Due);
-    let instance = takeover.iter().find_map(|action| match action {
-        Action::Drain(instance, DrainAction::Forward { .. }) => Some(*instance),
+    let installed = takeover.iter().find_map(|action| match *action {
+        Action::Drain(instance, DrainAction::Forward { request, .. }) => {
+            Some(DrainEvent::Forwarding { instance, request, needs_confirmation: false })
+        }
         _ => None,
     });
 
     assert!(!stops_forwarding(&mut engine, 4_000));
-    let installed =
-        DrainEvent::Forwarding { instance: instance.unwrap(), until: at(31_000), needs_confirmation: false };
-    handle(&mut engine, 4_000, Event::Drain(installed));
+    handle(&mut engine, 4_000, Event::Drain(installed.unwrap()));
     assert!(!stops_forwarding(&mut engine, 6_499));
     assert!(stops_forwarding(&mut engine, 6_500));
 }

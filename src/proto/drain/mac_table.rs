@@ -11,7 +11,7 @@ use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
 use super::endpoint::Endpoint;
-use super::signal::{OutgoingSignal, Signal, SignalKind};
+use super::signal::{Cookie, OutgoingSignal, Signal, SignalKind};
 use crate::packet::Datagram;
 
 /// The least time between two requests to one master. One that runs keepalived never answers.
@@ -63,7 +63,7 @@ pub(crate) struct HeardAdvert {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Masters {
+pub(super) struct MacTable {
     by_address: BTreeMap<(IfIndex, IpAddr), Master>,
 }
 
@@ -76,7 +76,7 @@ struct Master {
     /// Whether that reply is from its present time as MASTER.
     is_reply_current: bool,
     /// The cookie of the request that is unanswered.
-    cookie: Option<u32>,
+    cookie: Option<Cookie>,
     next_request_at: Option<Instant>,
 }
 
@@ -90,7 +90,7 @@ impl Master {
     }
 }
 
-impl Masters {
+impl MacTable {
     pub(super) fn mac(&self, interface: IfIndex, address: IpAddr) -> Option<MacAddr> {
         let master = self.by_address.get(&(interface, address))?;
         master.advertised_mac().or(master.replied_from)
@@ -131,8 +131,7 @@ impl Masters {
             None => advert.virtual_mac,
         };
         master.next_request_at = Some(now + REQUEST_INTERVAL);
-        // Other hosts do not know the lower bits of the clock.
-        let cookie = *master.cookie.insert(now.as_nanos() as u32);
+        let cookie = *master.cookie.insert(Cookie::from_clock(now));
         Some(own.signal(to, cookie, SignalKind::AddressRequest))
     }
 

@@ -1,0 +1,395 @@
+//! The new master's part: what it does with the segments of connections that it does not have.
+//!
+//! It *forwards* them to a predecessor or a defeated rival whose MAC address it knows. On weaker evidence of another
+//! master, it *withholds* them: it drops them for a moment. Otherwise its kernel answers them with a reset.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::action::{DrainAction, DrainEffect, InstanceEffect, RequestId};
+use super::context::NodeContext;
+use super::forwarding::{Destination, Forwarding, Origin};
+use super::rivals::RivalEvidence;
+use super::settings::DrainSettings;
+use super::signal::{Cookie, Signal, SignalKind};
+use super::timing::SILENCE_TIMEOUT;
+use super::withholding::Withholding;
+use crate::vrrp::{InstanceId, Predecessor};
+
+/// What one instance does for the connections that another master has accepted.
+#[derive(Debug, Default)]
+pub(super) struct NewMaster {
+    phase: Phase,
+    /// The cookie of the latest forwarding, until the predecessor has reported the end of its drain. That may follow
+    /// the end of the forwarding.
+    awaited_end: Option<Cookie>,
+    inquiry: Option<Inquiry>,
+    rivals: RivalEvidence,
+}
+
+#[derive(Debug, Default)]
+enum Phase {
+    /// The kernel answers the segments with a reset.
+    #[default]
+    Idle,
+    Withholding(Box<Withholding>),
+    Forwarding(Box<Forwarding>),
+}
+
+/// A backup's question whether its silent master drains.
+#[derive(Clone, Copy, Debug)]
+struct Inquiry {
+    cookie: Cookie,
+    /// Until when the answer applies to a takeover. The rest of a sync group may be due later.
+    expires_at: Instant,
+    is_draining: bool,
+}
+
+/// What can change the phase of a [`NewMaster`].
+pub(super) enum Input {
+    /// The instance has become MASTER after this router. `was_draining` is set if it was still draining itself.
+    TookOver {
+        settings: DrainSettings,
+        predecessor: Predecessor,
+        was_draining: bool,
+    },
+    /// A previous VRRP process was forwarding to this node until this time.
+    Resumed {
+        settings: DrainSettings,
+        to: Destination,
+        until: Instant,
+    },
+    /// Clients may have connected to another master. This node's adverts have been lost from `unheard_since` on.
+    RivalSuspected {
+        settings: DrainSettings,
+        unheard_since: Option<Instant>,
+    },
+    /// The master at this address will yield to this one.
+    RivalDefeated {
+        settings: DrainSettings,
+        address: IpAddr,
+    },
+    /// The master at this address has advertised.
+    Advert(IpAddr),
+    /// The MAC address of some master has become known.
+    MacLearned,
+    RulesInstalled {
+        request: RequestId,
+        needs_confirmation: bool,
+    },
+    RulesFailed(RequestId),
+    /// The instance has left MASTER, and drains. Clients still send it the segments of its own predecessor.
+    BeganDraining,
+    /// The rules must go. The text is a clause for the log.
+    Stop(&'static str),
+    Timer,
+}
+
+impl NewMaster {
+    pub(super) fn handle(
+        &mut self,
+        now: Instant,
+        input: Input,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        self.phase = match (std::mem::take(&mut self.phase), input) {
+            // New rules replace any earlier ones.
+            (phase, Input::TookOver { settings, predecessor, was_draining }) => {
+                self.take_over(now, settings, predecessor, was_draining, node, out).unwrap_or(phase)
+            }
+            (_, Input::Resumed { settings, to, until }) => {
+                self.forward(now, settings, to, Origin::Resumed { until }, node, out)
+            }
+            (Phase::Withholding(earlier), Input::RivalDefeated { settings, address }) => {
+                self.succeed_rival(now, settings, address, earlier.unheard_since(), node, out)
+            }
+            (Phase::Idle | Phase::Forwarding(_), Input::RivalDefeated { settings, address }) => {
+                self.succeed_rival(now, settings, address, None, node, out)
+            }
+
+            (Phase::Idle, Input::RivalSuspected { settings, unheard_since }) => {
+                withhold(now, settings, None, unheard_since, node, out)
+            }
+            (Phase::Idle, _) => Phase::Idle,
+
+            // The rules are requested again, because the kernel would end them at the earlier time limit. Earlier
+            // evidence, such as a pause, explains this one.
+            (Phase::Withholding(earlier), Input::RivalSuspected { settings, .. }) => {
+                withhold(now, settings, earlier.rival(), earlier.unheard_since(), node, out)
+            }
+            (Phase::Withholding(withholding), Input::MacLearned) => {
+                self.locate_rival(now, withholding, node, out)
+            }
+            (Phase::Withholding(mut withholding), Input::RulesInstalled { request, .. })
+                if request == withholding.request() =>
+            {
+                withholding.record_rules();
+                Phase::Withholding(withholding)
+            }
+            (Phase::Withholding(withholding), Input::RulesFailed(request))
+                if request == withholding.request() =>
+            {
+                withholding.end(out);
+                Phase::Idle
+            }
+            (Phase::Withholding(withholding), Input::Stop(_)) => {
+                withholding.end(out);
+                Phase::Idle
+            }
+            (Phase::Withholding(withholding), Input::Timer) if withholding.until() <= now => {
+                withholding.expire(out);
+                Phase::Idle
+            }
+            (phase @ Phase::Withholding(_), _) => phase,
+
+            // The predecessor does not answer while it is MASTER again.
+            (Phase::Forwarding(mut forwarding), Input::RivalSuspected { .. } | Input::BeganDraining) => {
+                forwarding.renew(now);
+                Phase::Forwarding(forwarding)
+            }
+            (Phase::Forwarding(mut forwarding), Input::Advert(sender)) => {
+                forwarding.record_advert(now, sender, out);
+                Phase::Forwarding(forwarding)
+            }
+            (Phase::Forwarding(mut forwarding), Input::RulesInstalled { request, needs_confirmation })
+                if request == forwarding.request() =>
+            {
+                forwarding.record_rules(now, needs_confirmation);
+                forwarding.query_if_due(now, node.has_egress_hook(), out);
+                Phase::Forwarding(forwarding)
+            }
+            (Phase::Forwarding(forwarding), Input::RulesFailed(request))
+                if request == forwarding.request() =>
+            {
+                forwarding.fail(out);
+                Phase::Idle
+            }
+            (Phase::Forwarding(forwarding), Input::Stop(why)) => {
+                forwarding.end(why, out);
+                Phase::Idle
+            }
+            (Phase::Forwarding(mut forwarding), Input::Timer) => match forwarding.expiry(now) {
+                Some(why) => {
+                    forwarding.end(why, out);
+                    Phase::Idle
+                }
+                None => {
+                    forwarding.query_if_due(now, node.has_egress_hook(), out);
+                    Phase::Forwarding(forwarding)
+                }
+            },
+            (phase @ Phase::Forwarding(_), _) => phase,
+        };
+    }
+
+    /// Returns `None` if the predecessor is given up as dead. Even a kernel without the rules begins to forward, so that
+    /// its failure ends the predecessor's drain.
+    fn take_over(
+        &mut self,
+        now: Instant,
+        settings: DrainSettings,
+        predecessor: Predecessor,
+        was_draining: bool,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) -> Option<Phase> {
+        let inquiry = self.inquiry.take();
+        let has_confirmed_drain =
+            inquiry.is_some_and(|inquiry| inquiry.is_draining && now < inquiry.expires_at);
+        let address = predecessor.address();
+
+        let to = match (predecessor, node.macs.mac(settings.target().interface(), address)) {
+            (Predecessor::Silent { .. }, None) => return None,
+            // The first advert of a predecessor can arrive just before the takeover, ahead of its captured copy.
+            (Predecessor::Resigned(_) | Predecessor::Preempted(_), None) => {
+                return Some(withhold(now, settings, Some(address), None, node, out));
+            }
+            (Predecessor::Silent { .. }, Some(mac)) if has_confirmed_drain => Destination::new(mac, address),
+            (Predecessor::Silent { last_advert, .. }, Some(_)) if last_advert + SILENCE_TIMEOUT <= now => {
+                return None;
+            }
+            (Predecessor::Silent { last_advert, .. }, Some(mac)) => {
+                Destination::silent(mac, address, last_advert)
+            }
+            (Predecessor::Resigned(_), Some(mac)) => Destination::new(mac, address),
+            (Predecessor::Preempted(_), Some(mac)) => {
+                // Its last adverts are no news.
+                self.rivals.record_advert(now, settings.master_down_interval());
+                Destination::new(mac, address)
+            }
+        };
+        Some(self.forward(now, settings, to, Origin::Takeover { was_draining }, node, out))
+    }
+
+    /// Forwards to the rival at `address`, or withholds the segments until its MAC address is known.
+    fn succeed_rival(
+        &mut self,
+        now: Instant,
+        settings: DrainSettings,
+        address: IpAddr,
+        unheard_since: Option<Instant>,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) -> Phase {
+        match node.macs.mac(settings.target().interface(), address) {
+            Some(mac) => {
+                let to = Destination::new(mac, address);
+                self.forward(now, settings, to, Origin::Rival { unheard_since }, node, out)
+            }
+            None => withhold(now, settings, Some(address), unheard_since, node, out),
+        }
+    }
+
+    /// Begins to forward, if the withholding has been waiting for a MAC address that is now known.
+    fn locate_rival(
+        &mut self,
+        now: Instant,
+        withholding: Box<Withholding>,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) -> Phase {
+        let settings = withholding.settings();
+        match withholding.rival() {
+            Some(address) if node.macs.mac(settings.target().interface(), address).is_some() => {
+                self.succeed_rival(now, settings.clone(), address, withholding.unheard_since(), node, out)
+            }
+            Some(_) | None => Phase::Withholding(withholding),
+        }
+    }
+
+    fn forward(
+        &mut self,
+        now: Instant,
+        settings: DrainSettings,
+        to: Destination,
+        origin: Origin,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) -> Phase {
+        let forwarding = Forwarding::begin(now, settings, node.new_request(), to, origin, out);
+        self.awaited_end = Some(forwarding.cookie());
+        Phase::Forwarding(Box::new(forwarding))
+    }
+
+    /// Asks the silent master at `address` whether it drains, shortly before a backup takes over.
+    pub(super) fn inquire(
+        &mut self,
+        now: Instant,
+        settings: &DrainSettings,
+        address: IpAddr,
+        node: &NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        let Some(mac) = node.macs.mac(settings.target().interface(), address) else { return };
+        let cookie = Cookie::from_clock(now);
+        let expires_at = now + settings.master_down_interval();
+
+        self.inquiry = Some(Inquiry { cookie, expires_at, is_draining: false });
+        out.push(settings.action(DrainAction::Signal(settings.endpoint().inquiry(mac, cookie))));
+    }
+
+    /// Handles the answer to a query or an inquiry.
+    pub(super) fn record_answer(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        answer: Signal,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if let Some(inquiry) = &mut self.inquiry
+            && inquiry.cookie == answer.cookie
+        {
+            inquiry.is_draining = answer.kind != SignalKind::NotDraining;
+            return;
+        }
+
+        let is_awaited = self.is_awaited(answer);
+        match &mut self.phase {
+            Phase::Forwarding(forwarding) if is_awaited => forwarding.record_answer(now, answer, out),
+            Phase::Forwarding(forwarding) => forwarding.report_stray(answer),
+            Phase::Idle | Phase::Withholding(_) => {}
+        }
+
+        if is_awaited && answer.kind == SignalKind::NotDraining {
+            self.awaited_end = None;
+            if self.forwarding().is_some() {
+                self.handle(now, Input::Stop("the previous master is not draining"), node, out);
+            }
+            // A network that learns addresses from IP packets has last seen the VIPs at the predecessor.
+            out.push(DrainEffect::Instance(id, InstanceEffect::Announce));
+        }
+    }
+
+    /// Records the advert of a rival that will yield. Returns whether it is new, and needs [`Input::RivalDefeated`].
+    pub(super) fn record_defeated_rival(&mut self, now: Instant, master_down_interval: Duration) -> bool {
+        self.rivals.record_advert(now, master_down_interval)
+    }
+
+    /// Records a sign that this master's adverts are lost. Returns whether it is new, and needs
+    /// [`Input::RivalSuspected`].
+    pub(super) fn record_lost_adverts(&mut self, now: Instant, master_down_interval: Duration) -> bool {
+        self.rivals.record_loss(now, master_down_interval)
+    }
+
+    /// Whether `answer` is for a query of the latest forwarding.
+    pub(super) fn is_awaited(&self, answer: Signal) -> bool {
+        self.awaited_end == Some(answer.cookie)
+    }
+
+    pub(super) fn forwarding(&self) -> Option<&Forwarding> {
+        if let Phase::Forwarding(forwarding) = &self.phase { Some(forwarding) } else { None }
+    }
+
+    /// Whether the instance has requested rules, and has not removed them.
+    pub(super) fn is_active(&self) -> bool {
+        !matches!(self.phase, Phase::Idle)
+    }
+
+    /// Whether the instance has requested rules that are not installed yet.
+    pub(super) fn awaits_rules(&self) -> bool {
+        match &self.phase {
+            Phase::Idle => false,
+            Phase::Withholding(withholding) => !withholding.has_rules(),
+            Phase::Forwarding(forwarding) => !forwarding.has_rules(),
+        }
+    }
+
+    /// Whether nothing that has happened so far can bear on a later input.
+    pub(super) fn is_blank(&self, now: Instant) -> bool {
+        !self.is_active()
+            && self.awaited_end.is_none()
+            && self.inquiry.is_none()
+            && self.rivals.has_expired(now)
+    }
+
+    /// Returns when [`Input::Timer`] is due.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        match &self.phase {
+            Phase::Idle => None,
+            Phase::Withholding(withholding) => Some(withholding.until()),
+            Phase::Forwarding(forwarding) => Some(forwarding.deadline()),
+        }
+    }
+}
+
+fn withhold(
+    now: Instant,
+    settings: DrainSettings,
+    rival: Option<IpAddr>,
+    unheard_since: Option<Instant>,
+    node: &mut NodeContext,
+    out: &mut Vec<DrainEffect>,
+) -> Phase {
+    Phase::Withholding(Box::new(Withholding::begin(
+        now,
+        settings,
+        node.new_request(),
+        rival,
+        unheard_since,
+        out,
+    )))
+}
