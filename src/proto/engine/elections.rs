@@ -43,8 +43,8 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
-    InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Predecessor, ResumeState, Slot, State,
-    StepDown, fast_handover,
+    InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Peer, Predecessor, ResumeState, Slot,
+    State, StepDown, fast_handover,
 };
 
 /// A step that may change the state of an [`Election`].
@@ -526,13 +526,14 @@ impl Elections {
                 }
                 let has_client_probes = !cx.model.client_probes.is_empty();
                 let is_unheard = has_client_probes && !self.instances[slot].hears(now, datagram.source);
+                let earlier_master = self.instances[slot].election().master();
                 self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                     instance.receive(now, datagram, out)
                 });
                 if is_unheard && self.instances[slot].hears(now, datagram.source) {
                     cx.out.push(Action::MasterChanged(self.instances.id(slot)));
                 }
-                self.review_hold(slot, cx);
+                self.review_hold(slot, earlier_master, cx);
                 if self.instances[slot].is_master() {
                     self.foreign_routers.record_delivery(now, slot, datagram.source);
                 }
@@ -821,12 +822,13 @@ impl Elections {
         self.impairments.record(cx.now, self.instances.id(slot), &own.faults, penalties, is_initial);
     }
 
-    fn review_hold(&mut self, slot: Slot, cx: &mut Environment<'_>) {
+    fn review_hold(&mut self, slot: Slot, earlier_master: Option<Peer>, cx: &mut Environment<'_>) {
         if !cx.operator.admin().follows_adverts() {
             return;
         }
         let members = self.groups.election_group(slot);
-        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).review(slot) {
+        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).review(slot, earlier_master)
+        {
             self.is_timer_only = false;
             self.apply_admin_states(&[slot], cx);
         }
@@ -883,7 +885,7 @@ impl Elections {
                 if overruled != switchover_role.overrules() {
                     self.reassess_without_group(slot, cx);
                 }
-                self.review_hold(slot, cx);
+                self.review_hold(slot, None, cx);
             }
             CommandEffect::Reclaim(slots) => self.run_together(&slots, cx, Election::reclaim),
             CommandEffect::AwaitReportedMaster(slots) => {

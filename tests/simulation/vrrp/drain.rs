@@ -376,3 +376,16 @@ fn a_drain_outlasts_a_slow_restart_of_the_vrrp_process_whatever_the_advert_inter
     site.cluster.lan.respawn_worker(0).unwrap();
     assert_eq!(site.outcome_after(secs(20), connection), SegmentOutcome::Delivered);
 }
+
+#[test]
+fn a_preemption_of_a_sync_group_does_not_end_the_hold_of_a_third_node() {
+    for seed in 0..20 {
+        let mut cluster = Cluster::start(seed, &[150, 100, 50].map(|priority| grouped(priority, KEYWORD)));
+        cluster.command(SWITCHOVER);
+        assert_eq!(cluster.holders(51), [1]);
+
+        cluster.lan.reload(2, model(&grouped(120, KEYWORD))).unwrap();
+        cluster.lan.run_for(secs(20));
+        assert_eq!([cluster.holders(51), cluster.holders(52)], [[2], [2]], "seed {seed}");
+    }
+}

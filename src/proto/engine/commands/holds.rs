@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use tracing::{info, warn};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Priority};
 
 use super::admin::AdminStates;
 use crate::engine::instances::Instances;
@@ -28,12 +28,12 @@ impl<'a> Holds<'a> {
         Self { now, members, instances, admin }
     }
 
-    /// Reviews the holds after the member `slot` has received an advert, or after its switchover has ended. Returns
-    /// whether the members must be reassessed.
-    pub(crate) fn review(&mut self, slot: Slot) -> bool {
+    /// Reviews the holds after the member `slot` has received an advert, or after its switchover has ended. It was
+    /// following `earlier_master` before that. Returns whether the members must be reassessed.
+    pub(crate) fn review(&mut self, slot: Slot, earlier_master: Option<Peer>) -> bool {
         let has_resumed = self.resume_if_overruled(slot);
         let is_heard_again = self.end_abstention_if_heard(slot);
-        let has_ended = self.end_if_priority_fell(slot);
+        let has_ended = self.end_if_priority_fell(slot, earlier_master);
         has_resumed || is_heard_again || has_ended
     }
 
@@ -104,13 +104,21 @@ impl<'a> Holds<'a> {
         has_abstained
     }
 
-    fn end_if_priority_fell(&mut self, slot: Slot) -> bool {
+    fn end_if_priority_fell(&mut self, slot: Slot, earlier_master: Option<Peer>) -> bool {
         let election = self.instances[slot].election();
         // A switchover in progress judges the peer itself.
         if election.switchover_role() != SwitchoverRole::Idle {
             return false;
         }
         let Some(Peer { address: master, priority }) = election.master() else { return false };
+
+        // A master that has lost to the earlier one may send its parting advert with priority 1. A router that remains
+        // MASTER with that priority will advertise again.
+        let is_other_sender = earlier_master.is_some_and(|earlier| earlier.address != master);
+        if is_other_sender && priority == Priority::clamped(1) {
+            return false;
+        }
+
         let Some(before) = self.admin.record_master(self.instances.id(slot), election.settings(), priority)
         else {
             return false;

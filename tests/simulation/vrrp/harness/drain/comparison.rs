@@ -102,7 +102,7 @@ impl Comparison<'_> {
     /// Returns for how many steps both runs have the same masters. A parting advert and its answer shift the later
     /// adverts, so that random loss or a further hiccup may hit other packets in each run.
     fn comparable_length(&self) -> usize {
-        if self.plan.site.loss == 0 && self.plan.hiccups.is_empty() && !self.plan.may_end_hold() {
+        if self.plan.site.loss == 0 && self.plan.hiccups.is_empty() {
             return self.plan.length;
         }
         let differs = |step: usize| {

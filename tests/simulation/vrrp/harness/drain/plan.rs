@@ -102,11 +102,6 @@ impl Plan {
         self.events.iter().any(|planned| planned.event == event)
     }
 
-    /// Whether the parting advert of a sync group may reach a third node that is on hold, which ends the hold.
-    pub(super) fn may_end_hold(&self) -> bool {
-        self.site.is_grouped && self.site.priorities.len() > 2 && self.has_event(Event::Switchover)
-    }
-
     pub(super) fn has_hiccup_boundary_in(&self, step: usize) -> bool {
         self.hiccups.iter().any(|hiccup| step == hiccup.begins || step == hiccup.ends)
     }
