@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::{Family, IfIndex, MacAddr, Vrid};
+use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr, Vrid};
 
-use super::signal::{Cookie, OutgoingSignal, Signal, SignalKind};
+use super::signal::{Cookie, InstanceTag, OutgoingSignal, Signal, SignalKind};
 use crate::track::Link;
 use crate::vrrp::Election;
 
@@ -17,6 +17,7 @@ pub(crate) struct Endpoint {
     address: IpAddr,
     family: Family,
     vrid: Vrid,
+    tag: InstanceTag,
 }
 
 impl Endpoint {
@@ -24,15 +25,20 @@ impl Endpoint {
     pub(crate) fn new(election: &Election, link: &Link) -> Option<Self> {
         let (family, vrid) = (election.settings().family, election.settings().vrid);
         let address = election.source().unwrap_or(Signal::reserved_source(family));
-        Some(Self { interface: link.index, mac: link.mac?, address, family, vrid })
+        let tag = InstanceTag::of(election.settings());
+        Some(Self { interface: link.index, mac: link.mac?, address, family, vrid, tag })
     }
 
     pub(super) fn interface(self) -> IfIndex {
         self.interface
     }
 
+    pub(super) fn cookie(self, time: Instant) -> Cookie {
+        Cookie::new(time, self.tag)
+    }
+
     pub(super) fn signal(self, to: MacAddr, cookie: Cookie, kind: SignalKind) -> OutgoingSignal {
-        let Self { interface, mac: sender, address: source, family, vrid } = self;
+        let Self { interface, mac: sender, address: source, family, vrid, .. } = self;
         let signal = Signal { sender, source, family, vrid, query_family: family, cookie, kind };
         OutgoingSignal { interface, to, signal }
     }

@@ -110,9 +110,9 @@ impl Forwarding {
         }));
 
         Self {
+            cookie: settings.endpoint().cookie(until),
             settings,
             request,
-            cookie: Cookie::from_clock(until),
             to,
             until,
             queries,

@@ -131,7 +131,7 @@ impl MacTable {
             None => advert.virtual_mac,
         };
         master.next_request_at = Some(now + REQUEST_INTERVAL);
-        let cookie = *master.cookie.insert(Cookie::from_clock(now));
+        let cookie = *master.cookie.insert(own.cookie(now));
         Some(own.signal(to, cookie, SignalKind::AddressRequest))
     }
 

@@ -50,6 +50,7 @@ pub use mac_table::AdvertSender;
 pub(crate) use mac_table::HeardAdvert;
 pub use probes::{ProbeProgress, ProbeReport};
 pub(crate) use settings::DrainSettings;
+pub(crate) use signal::InstanceTag;
 pub use signal::{Cookie, OutgoingSignal, Signal, SignalKind};
 pub use status::{DrainKind, DrainProgress, DrainStatus, NoticeProgress, SavedDrain};
 pub use target::DrainTarget;

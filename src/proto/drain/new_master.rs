@@ -284,7 +284,7 @@ impl NewMaster {
         out: &mut Vec<DrainEffect>,
     ) {
         let Some(mac) = node.macs.mac(settings.target().interface(), address) else { return };
-        let cookie = Cookie::from_clock(now);
+        let cookie = settings.endpoint().cookie(now);
         let expires_at = now + settings.master_down_interval();
 
         self.inquiry = Some(Inquiry { cookie, expires_at, is_draining: false });

@@ -15,9 +15,11 @@
 //! | 8 to 11 | The cookie |
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::BitXor;
 
 use pnet::packet::ipv4::{self, Ipv4Packet};
 use pnet::packet::ipv6::Ipv6Packet;
+use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Family, IfIndex, Instant, MacAddr, Vrid};
 
 use crate::packet::IpHeader;
@@ -45,14 +47,35 @@ pub struct Signal {
 }
 
 /// A number that the node that asks chooses, and that the other repeats. An answer from another host or for an earlier
-/// drain therefore has no effect.
+/// drain therefore has no effect. Its last byte is an [`InstanceTag`], except in the requests of 2.0.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cookie(pub u32);
 
 impl Cookie {
     /// The lower bits of a time differ for each request, and other hosts do not know them.
-    pub(super) fn from_clock(time: Instant) -> Self {
-        Self(time.as_nanos() as u32)
+    pub(super) fn new(time: Instant, tag: InstanceTag) -> Self {
+        Self((time.as_nanos() as u32) << u8::BITS | u32::from(tag.0))
+    }
+
+    pub(crate) fn tag(self) -> InstanceTag {
+        InstanceTag(self.0 as u8)
+    }
+}
+
+/// Tells the signals of unicast instances apart that share a VRID and an interface. Their MAC addresses may be the
+/// same too, and a query has a reserved source address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct InstanceTag(u8);
+
+impl InstanceTag {
+    /// Combines the bytes of the lowest advertised VIP, which is the same on every node.
+    pub(crate) fn of(instance: &VrrpInstance) -> Self {
+        let bytes = match instance.advertised_vips().min() {
+            Some(IpAddr::V4(vip)) => vip.to_ipv6_compatible().octets(),
+            Some(IpAddr::V6(vip)) => vip.octets(),
+            None => return Self(0),
+        };
+        Self(bytes.into_iter().fold(0, u8::bitxor))
     }
 }
 

@@ -12,7 +12,7 @@ use super::instances::Instances;
 use super::resume::Resume;
 use crate::drain::{
     Departure, DrainCoordinator, DrainEffect, DrainKind, DrainProgress, DrainSettings, DrainTarget, Endpoint,
-    GroupCondition, HeardAdvert, NoticeProgress, Signal, SignalKind,
+    GroupCondition, HeardAdvert, InstanceTag, NoticeProgress, Signal, SignalKind,
 };
 use crate::packet::{Datagram, ReceivedAdvert};
 use crate::track::{Interfaces, Link};
@@ -320,9 +320,12 @@ pub(super) fn receive_signal(
         let is_on_vmac = settings.own_interface.as_ref().is_some_and(|own| own.name == arrival.name);
         settings.family == signal.family && (is_on_vmac || settings.interface.as_ref() == Some(&arrival.name))
     });
-    // Unicast instances with different peers may share a VRID.
+
+    // Unicast instances may share a VRID. The tag does not fit if the peer runs 2.0.0 or has other VIPs.
+    let tagged =
+        slots.iter().find(|slot| InstanceTag::of(instances[**slot].settings()) == signal.cookie.tag());
     let involved = slots.iter().find(|slot| drains.status(instances.id(**slot)).is_some());
-    let Some(&slot) = involved.or(slots.first()) else { return };
+    let Some(&slot) = tagged.or(involved).or(slots.first()) else { return };
 
     let (id, instance) = (instances.id(slot), &instances[slot]);
     if matches!(signal.kind, SignalKind::Query { .. } | SignalKind::Inquiry) {

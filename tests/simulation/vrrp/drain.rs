@@ -389,3 +389,38 @@ fn a_preemption_of_a_sync_group_does_not_end_the_hold_of_a_third_node() {
         assert_eq!([cluster.holders(51), cluster.holders(52)], [[2], [2]], "seed {seed}");
     }
 }
+
+/// Returns the configuration of a node with two unicast instances that share a VRID. Their VIPs end in 51 and 52.
+fn sharing_a_vrid(node: u8, priority: u8) -> String {
+    let mut text = String::new();
+    for (name, vip, first_source) in [("VI", address(51), 10), ("VJ", address(52), 20)] {
+        let (source, peer) = (address(first_source + node), address(first_source + 1 - node));
+        text += &format!(
+            "vrrp_instance {name} {{\n interface eth0\n virtual_router_id 51\n priority {priority}\n {KEYWORD}\n \
+             unicast_src_ip {source}\n unicast_peer {{\n {peer}\n }}\n virtual_ipaddress {{\n {vip}/24\n }}\n}}\n"
+        );
+    }
+    text
+}
+
+#[test]
+fn instances_that_share_a_vrid_drain_independently() {
+    let vips = [address(51), address(52)];
+    for (first, second) in [(0, 1), (1, 0)] {
+        let mut cluster = Cluster::start(1, &[sharing_a_vrid(0, 150), sharing_a_vrid(1, 100)]);
+        for vip in vips {
+            cluster.lan.add_client(vip, Vec::new());
+            cluster.lan.resolve(vip);
+        }
+        cluster.lan.run_for(secs(1));
+        let connections = vips.map(|vip| cluster.lan.connect(vip).unwrap());
+
+        cluster.lan.stop(0).unwrap();
+        cluster.lan.run_for(secs(8));
+        assert_eq!(connections.map(|one| cluster.lan.segment_outcome(one)), [SegmentOutcome::Delivered; 2]);
+
+        cluster.lan.disconnect(connections[first]);
+        cluster.lan.run_for(secs(8));
+        assert_eq!(cluster.lan.segment_outcome(connections[second]), SegmentOutcome::Delivered);
+    }
+}
