@@ -15,6 +15,7 @@ use rustc_hash::FxHashMap;
 use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::DrainProgress;
 use vrrpd_proto::engine::{InstanceId, SavedLease, ScriptId};
 use vrrpd_proto::takeover::lease::LeaseId;
 use vrrpd_proto::takeover::services::Condition;
@@ -25,10 +26,10 @@ use vrrpd_sys::os::SharedWords;
 
 use super::host_id::host_id;
 use super::state_records::{
-    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, DELAYED_DRAIN_SCRIPT, GROUP, HEADER_WORDS, HEARTBEAT, LEASE,
+    AH_SEQUENCE, CHECK_UNKNOWN, COUNT, DELAYED_DRAIN_SCRIPT, DRAIN, GROUP, HEADER_WORDS, HEARTBEAT, LEASE,
     LEASE_UNTIL, LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN,
     SESSION_UNKNOWN, SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word,
-    name_hash, read_whole, session_word, state_word,
+    drain_word, name_hash, read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
@@ -130,6 +131,8 @@ pub(crate) struct Layout<'a> {
     pub(crate) scripts: &'a [InstanceId],
     /// The instances with `auth_type AH`.
     pub(crate) with_ah: &'a [InstanceId],
+    /// The instances with `drain_connections`, each with the progress of its current drain.
+    pub(crate) drains: &'a [(InstanceId, Option<DrainProgress>)],
     pub(crate) sessions: &'a [String],
     pub(crate) services: &'a [String],
     /// The names of the `vrrp_takeover` blocks with a lease.
@@ -152,6 +155,8 @@ pub(crate) struct StateWriter {
     scripts: FxHashMap<InstanceId, usize>,
     /// Offset of the AH sequence number record of each instance that has one.
     ah_sequences: FxHashMap<InstanceId, usize>,
+    /// Offset of the drain record of each instance that has one.
+    drains: FxHashMap<InstanceId, usize>,
     /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
     /// Offset of the record of each check with probes.
@@ -177,6 +182,7 @@ impl StateWriter {
             groups: FxHashMap::default(),
             scripts: FxHashMap::default(),
             ah_sequences: FxHashMap::default(),
+            drains: FxHashMap::default(),
             sessions: FxHashMap::default(),
             checks: FxHashMap::default(),
             services: FxHashMap::default(),
@@ -197,7 +203,8 @@ impl StateWriter {
     ///
     /// The file system is full. A replacement process then finds no records.
     pub(crate) fn arrange(&mut self, layout: Layout<'_>) -> io::Result<()> {
-        let Layout { instances, groups, scripts, with_ah, sessions, services, leases, left, checks } = layout;
+        let Layout { instances, groups, scripts, with_ah, drains, sessions, services, leases, left, checks } =
+            layout;
         let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
@@ -209,6 +216,7 @@ impl StateWriter {
             .map(|(id, offset)| (id, self.words[offset].load(Ordering::Acquire)))
             .collect();
         self.ah_sequences.clear();
+        self.drains.clear();
         self.sessions.clear();
         self.checks.clear();
         self.services.clear();
@@ -219,6 +227,7 @@ impl StateWriter {
             + groups.len()
             + (MAX_SCRIPTS + 1) * scripts.len()
             + with_ah.len()
+            + drains.len()
             + checks.len()
             + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
@@ -295,6 +304,11 @@ impl StateWriter {
             self.ah_sequences.insert(*id, offset);
             self.write(offset + 2, &[AH_SEQUENCE]);
             offset = self.write(offset, &[key, sequence.into(), AH_SEQUENCE]);
+        }
+        for (id, progress) in drains {
+            self.drains.insert(*id, offset);
+            self.write(offset + 2, &[DRAIN]);
+            offset = self.write(offset, &[self.key_of(*id), drain_word(*progress), DRAIN]);
         }
         self.write(COUNT, &[count as u64]);
         Ok(())
@@ -453,6 +467,11 @@ impl StateWriter {
             }
         }
         scripts
+    }
+
+    /// Records the progress of an instance's drain, or that it has none.
+    pub(crate) fn record_drain(&self, id: InstanceId, progress: Option<DrainProgress>) {
+        self.store(self.drains.get(&id), 1, drain_word(progress));
     }
 
     /// Records whether the `notify_drain` of an instance or sync group waits for a client probe.

@@ -13,6 +13,7 @@ use siphasher::sip::SipHasher13;
 use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::{Instant, stable_hash};
+use vrrpd_proto::drain::{DrainKind, DrainProgress, NoticeProgress};
 use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::track::{ProbeKey, SavedCheck};
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
@@ -68,8 +69,11 @@ const OVERTAKEN_SCRIPT: u64 = 77;
 /// has sent or 0.
 pub(crate) const AH_SEQUENCE: u64 = 78;
 /// Record type of an instance or sync group with notify scripts. The record holds the hash that identifies it, and 1
-/// while its `notify_drain` waits for a client probe.
+/// while its `notify_drain` waits for a client probe. 2.0.0 knows only this record, and not [`DRAIN`].
 pub(crate) const DELAYED_DRAIN_SCRIPT: u64 = 79;
+/// Record type of an instance with `drain_connections`. The record holds its key hash, and the index in
+/// [`DRAIN_PROGRESS`].
+pub(crate) const DRAIN: u64 = 80;
 /// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
 /// MASTER, FAULT, BACKUP and MASTER.
 pub(crate) const MAX_SCRIPTS: usize = 8;
@@ -77,6 +81,15 @@ pub(crate) const MAX_SCRIPTS: usize = 8;
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
     [Condition::Unknown, Condition::Stopped, Condition::Running, Condition::Broken, Condition::Unclean];
+const DRAIN_PROGRESS: [Option<DrainProgress>; 7] = [
+    None,
+    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::AwaitingSuccessor }),
+    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::AwaitingProbe }),
+    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::Done }),
+    Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::AwaitingSuccessor }),
+    Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::AwaitingProbe }),
+    Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::Done }),
+];
 
 /// The saved state of one VRRP instance or sync group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,6 +129,8 @@ pub(crate) struct Records {
     pub(crate) groups: FxHashMap<u64, Record>,
     /// The latest notify scripts of each instance and sync group, which may have exited.
     pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
+    /// The instances that are draining.
+    pub(crate) drains: FxHashMap<u64, DrainProgress>,
     /// The instances and sync groups whose `notify_drain` waits for a client probe.
     pub(crate) delayed_drain_scripts: FxHashSet<u64>,
     /// The last AH sequence number that each instance has sent.
@@ -158,6 +173,9 @@ impl Records {
                     let script = SavedScript { process, is_overtaken: kind == OVERTAKEN_SCRIPT };
                     records.scripts.entry(key).or_default().push(script);
                 }
+                [key, word, DRAIN] => {
+                    records.drains.extend(drain_progress(word).map(|progress| (key, progress)))
+                }
                 [key, 1, DELAYED_DRAIN_SCRIPT] => drop(records.delayed_drain_scripts.insert(key)),
                 [key, sequence, AH_SEQUENCE] => {
                     records.ah_sequences.extend(u32::try_from(sequence).ok().map(|sequence| (key, sequence)));
@@ -199,6 +217,9 @@ impl Records {
             if let Some(scripts) = records.scripts.remove(&old_hash) {
                 records.scripts.insert(hash, scripts);
             }
+            if let Some(progress) = records.drains.remove(&old_hash) {
+                records.drains.insert(hash, progress);
+            }
             if records.delayed_drain_scripts.remove(&old_hash) {
                 records.delayed_drain_scripts.insert(hash);
             }
@@ -226,6 +247,11 @@ impl Records {
     /// Returns the saved state of the VRRP instance with this key.
     pub(crate) fn instance(&self, key: &InstanceKey) -> Option<&Record> {
         self.instances.get(&build_hash(key))
+    }
+
+    /// Returns the progress of the drain of the VRRP instance with this key.
+    pub(crate) fn drain(&self, key: &InstanceKey) -> Option<DrainProgress> {
+        self.drains.get(&build_hash(key)).copied()
     }
 
     /// Returns what a new daemon needs so that peers do not reject the adverts of this instance as replays.
@@ -263,6 +289,9 @@ impl Records {
         }
         for (&key, scripts) in &self.scripts {
             entries.extend(scripts.iter().map(|script| script.to_record(key)));
+        }
+        for (&key, &progress) in &self.drains {
+            entries.push([key, drain_word(Some(progress)), DRAIN]);
         }
         entries.extend(self.delayed_drain_scripts.iter().map(|&key| [key, 1, DELAYED_DRAIN_SCRIPT]));
 
@@ -328,6 +357,14 @@ pub(crate) fn condition_word(condition: Condition) -> u64 {
 pub(crate) fn condition(word: u64) -> Option<Condition> {
     let code = usize::try_from(word.checked_sub(SERVICE)?).ok()?;
     CONDITIONS.get(code).copied()
+}
+
+pub(crate) fn drain_word(progress: Option<DrainProgress>) -> u64 {
+    DRAIN_PROGRESS.iter().position(|listed| *listed == progress).unwrap_or_default() as u64
+}
+
+fn drain_progress(word: u64) -> Option<DrainProgress> {
+    *DRAIN_PROGRESS.get(usize::try_from(word).ok()?)?
 }
 
 /// Hashes the name of a sync group, BFD session, service or `vrrp_takeover` block. The result is the same in every build

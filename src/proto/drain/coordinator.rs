@@ -498,6 +498,11 @@ impl DrainCoordinator {
         forwarding.is_some_and(Forwarding::awaits_silent_master)
     }
 
+    /// Returns what the next VRRP process needs to continue the instance's drain.
+    pub(crate) fn progress(&self, id: InstanceId) -> Option<DrainProgress> {
+        self.records.get(&id)?.progress()
+    }
+
     pub(crate) fn status(&self, id: InstanceId) -> Option<DrainStatus> {
         self.records.get(&id)?.status()
     }

@@ -114,16 +114,30 @@ pub(super) fn resume(
         return drains.resume_forwarding(cx.now, settings, mac, saved.until, out);
     }
 
-    // Unless a command explains the drain, it may follow a failure.
-    let is_commanded = instance.election().conditions().admin_state != AdminState::Ordinary;
-    let mut owners = std::iter::once(id).chain(groups.id_of(slot));
-    let is_delayed = owners.any(|owner| previous.delayed_drain_scripts.contains(&owner));
-    let progress = DrainProgress {
-        kind: if is_commanded { DrainKind::Planned } else { DrainKind::AfterFailure },
-        notice: if is_delayed { NoticeProgress::AwaitingProbe } else { NoticeProgress::Done },
+    let key = instance.settings().key();
+    let progress = match previous.drain_progress.iter().find(|(saved_key, _)| *saved_key == key) {
+        Some((_, progress)) => *progress,
+        None => infer_progress(slot, previous, instances, groups),
     };
     let probed = probed_instances(slot, instances, groups, cx);
     drains.resume_drain(cx.now, settings, saved.until, progress, probed, out);
+}
+
+/// Returns the progress of a drain that 2.0.0 has begun, or whose record is lost.
+fn infer_progress(
+    slot: Slot,
+    previous: &Resume,
+    instances: &Instances,
+    groups: &SyncGroups,
+) -> DrainProgress {
+    // Unless a command explains the drain, it may follow a failure.
+    let is_commanded = instances[slot].election().conditions().admin_state != AdminState::Ordinary;
+    let mut owners = std::iter::once(instances.id(slot)).chain(groups.id_of(slot));
+    let is_delayed = owners.any(|owner| previous.delayed_drain_scripts.contains(&owner));
+    DrainProgress {
+        kind: if is_commanded { DrainKind::Planned } else { DrainKind::AfterFailure },
+        notice: if is_delayed { NoticeProgress::AwaitingProbe } else { NoticeProgress::Done },
+    }
 }
 
 /// Returns `None` if the instance does not have the keyword, or if that has no effect.

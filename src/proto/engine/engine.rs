@@ -511,6 +511,7 @@ impl Engine {
             takeovers,
             leases,
             drains: _,
+            drain_progress: _,
             delayed_drain_scripts: _,
             is_stopping,
         } = resume;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use vrrpd_model::config::VrrpScript;
+use vrrpd_model::config::{InstanceKey, VrrpScript};
 
 use super::{AdminOverride, InstanceRef, SavedLease, SavedTakeover, Unmanaged};
-use crate::drain::SavedDrain;
+use crate::drain::{DrainProgress, SavedDrain};
 use crate::takeover::services::Condition;
 use crate::track::SavedCheck;
 use crate::vrrp::{InstanceId, ResumeState, State};
@@ -34,7 +34,10 @@ pub struct Resume {
     pub leases: Vec<SavedLease>,
     /// The drains that the kernel still has. [`super::EngineView::save`] leaves this empty.
     pub drains: Vec<SavedDrain>,
-    /// The instances and sync groups whose `notify_drain` was waiting for a client probe.
+    /// What the kernel does not know about those drains.
+    pub drain_progress: Vec<(InstanceKey, DrainProgress)>,
+    /// The instances and sync groups whose `notify_drain` was waiting for a client probe. That is all that 2.0.0 has
+    /// stored of a drain's progress.
     pub delayed_drain_scripts: Vec<InstanceId>,
     /// The previous VRRP process died during a shutdown, so no service may be started.
     pub is_stopping: bool,

@@ -23,7 +23,7 @@ use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::takeover_status::TakeoverStatus;
 use super::taps::{self, Tap};
 use super::tracking::Tracking;
-use crate::drain::DrainCoordinator;
+use crate::drain::{DrainCoordinator, DrainProgress};
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, ScriptMonitor};
@@ -109,6 +109,11 @@ impl<'a> EngineView<'a> {
         let may_drain = move |slot: &Slot| self.instances[*slot].settings().drain_connections.is_some();
         let slots = self.instances.slots().filter(may_drain);
         slots.filter_map(move |slot| Some((self.instances.id(slot), self.groups.id_of(slot)?)))
+    }
+
+    /// Returns what the next VRRP process needs to continue an instance's drain, if it has one.
+    pub fn drain_progress(self, id: InstanceId) -> Option<DrainProgress> {
+        self.drains.progress(id)
     }
 
     /// Whether a `notify_drain` script may wait for a client probe, so that the engine needs
@@ -323,6 +328,13 @@ impl<'a> EngineView<'a> {
             is_notify_pending: instance.notifier().must_renotify(),
             replay: instance.replay_state(),
         };
+        let mut drain_progress = Vec::new();
+        for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
+            if let Some(progress) = self.drain_progress(id) {
+                drain_progress.push((instance.settings().key(), progress));
+            }
+        }
+
         Resume {
             instances: self.instances.iter().map(state).collect(),
             groups: self.groups().filter_map(|(_, name, state)| Some((name.clone(), state?))).collect(),
@@ -334,6 +346,7 @@ impl<'a> EngineView<'a> {
             takeovers: self.saved_takeovers().unwrap_or_default(),
             leases: self.leases().collect(),
             drains: Vec::new(),
+            drain_progress,
             delayed_drain_scripts: Vec::new(),
             is_stopping: self.takeovers.is_shutting_down(),
         }

@@ -537,6 +537,40 @@ fn an_upgrade_does_not_turn_a_grace_period_into_a_full_drain() {
 }
 
 #[test]
+fn an_upgrade_does_not_turn_the_drain_after_a_preemption_into_a_grace_period() {
+    let mut pair = Pair::start(&fast(&[])).watch_old();
+    let raised = Site { priorities: vec![150, 200], ..pair.site.clone() };
+    pair.lan.reload(1, model(&raised.configuration(1, false))).unwrap();
+    pair.run_until_released();
+    pair.run_for(secs(1));
+    pair.lan.upgrade(0).unwrap();
+
+    // A service that has been told to stop listening fails its check.
+    Hiccup::FailingCheck.begin(&mut pair.lan, 0);
+    pair.run_for(secs(10));
+    pair.assert_survival(1);
+}
+
+#[test]
+fn notify_drain_runs_once_whenever_the_vrrp_process_is_replaced() {
+    for is_grouped in [false, true] {
+        for delay in [ms(5), ms(400), secs(2)] {
+            let site = Site { is_grouped, ..fast(&["notify_drain /bin/true"]) };
+            let mut pair = Pair::start(&site).describe(delay).watch_old();
+            pair.send(0, SWITCHOVER);
+            pair.run_until_released();
+            pair.run_for(delay);
+            pair.lan.upgrade(0).unwrap();
+            pair.run_for(secs(5));
+
+            let notices = pair.lan.observer.notices().iter();
+            let scripts = notices.filter(|one| &*one.name == "VI51" && one.kind == NoticeKind::Draining);
+            assert_eq!(scripts.count(), 1, "{}", pair.case);
+        }
+    }
+}
+
+#[test]
 fn a_peer_without_the_keyword_delays_a_reset_by_at_most_3_seconds() {
     let site = fast(&[]);
     for lacking in [0, 1] {

@@ -2,6 +2,7 @@
 
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+use vrrpd_proto::drain::{DrainKind, NoticeProgress};
 
 use super::*;
 use crate::daemon::process::procfs::ProcessId;
@@ -131,6 +132,9 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
     let instances = [(build_hash(&all[0].1), master(7))].into_iter().collect();
     let known = Records {
         ah_sequences: FxHashMap::default(),
+        drains: [(4, DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::Done })]
+            .into_iter()
+            .collect(),
         delayed_drain_scripts: [3].into_iter().collect(),
         checks: FxHashMap::default(),
         instances,
@@ -256,4 +260,26 @@ fn the_states_of_checks_survive_a_restart_and_an_upgrade() {
     assert_eq!(file.records().checks, expected);
     file.clear_instances();
     assert!(file.records().checks.is_empty(), "the states are out of date after a long outage");
+}
+
+#[test]
+fn the_progress_of_a_drain_survives_an_upgrade_until_the_drain_ends() {
+    let file = StateFile::create(None, &Records::default()).unwrap();
+    let all = instances(&[1]);
+    let (id, key) = all[0].clone();
+    let mut writer = StateWriter::map(file.share().unwrap()).unwrap();
+    writer.arrange(Layout { instances: &all, drains: &[(id, None)], ..Layout::default() }).unwrap();
+
+    for kind in [DrainKind::Planned, DrainKind::AfterFailure] {
+        for notice in [NoticeProgress::AwaitingSuccessor, NoticeProgress::AwaitingProbe, NoticeProgress::Done]
+        {
+            let progress = Some(DrainProgress { kind, notice });
+            writer.record_drain(id, progress);
+            let handed_over = Records::handed_over(&file.file, [(key.clone(), build_hash(&key))].into_iter());
+            assert_eq!(handed_over.drain(&key), progress);
+        }
+    }
+
+    writer.record_drain(id, None);
+    assert_eq!(file.records().drain(&key), None);
 }

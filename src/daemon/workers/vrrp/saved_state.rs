@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use tracing::warn;
-use vrrpd_model::config::{Authentication, NotifyScripts};
+use vrrpd_model::config::{Authentication, InstanceKey, NotifyScripts};
 use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::drain::{DrainProgress, NoticeProgress};
 use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
@@ -85,6 +85,7 @@ impl SavedState {
             takeovers: orphans::adopt(takeovers, file, executor.agents()),
             leases: self.states.leases().collect(),
             drains: super::drains::find_saved(engine.model()),
+            drain_progress: drain_progress(engine, &records),
             delayed_drain_scripts: self.states.take_delayed_drain_scripts(),
             is_stopping,
         }
@@ -129,6 +130,7 @@ impl SavedState {
             groups: &groups,
             scripts: &with_notify_scripts(engine),
             with_ah: &with_ah(engine),
+            drains: &current_drains(engine),
             sessions: &session_names(engine),
             services: &services,
             leases: &leases,
@@ -178,6 +180,9 @@ impl SavedState {
     }
 
     fn record_drain(&self, id: InstanceId, progress: Option<DrainProgress>) {
+        self.states.record_drain(id, progress);
+
+        // A rollback to 2.0.0 needs these records.
         let is_delayed = progress.is_some_and(|progress| progress.notice == NoticeProgress::AwaitingProbe);
         for owner in std::iter::once(&id).chain(self.group_of.get(&id)) {
             self.states.record_delayed_drain_script(*owner, is_delayed);
@@ -249,6 +254,30 @@ fn notified_groups(engine: &Engine, records: &Records) -> Vec<(Arc<str>, State)>
         }
     }
     groups
+}
+
+/// Returns the progress of each drain that the previous VRRP process has recorded.
+fn drain_progress(engine: &Engine, records: &Records) -> Vec<(InstanceKey, DrainProgress)> {
+    let mut drains = Vec::new();
+    for instance in &engine.model().instances {
+        if instance.drain_connections.is_some()
+            && let Some(progress) = records.drain(&instance.key())
+        {
+            drains.push((instance.key(), progress));
+        }
+    }
+    drains
+}
+
+/// Returns the instances with `drain_connections`, each with the progress of its drain.
+fn current_drains(engine: &Engine) -> Vec<(InstanceId, Option<DrainProgress>)> {
+    let mut drains = Vec::new();
+    for (id, instance) in engine.ids().zip(&engine.model().instances) {
+        if instance.drain_connections.is_some() {
+            drains.push((id, engine.view().drain_progress(id)));
+        }
+    }
+    drains
 }
 
 /// Returns the names of the BFD sessions that report to the VRRP process.

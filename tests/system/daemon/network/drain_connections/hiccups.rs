@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
+use vrrpd_proto::drain::GRACE_PERIOD;
 
 use super::super::connections::{Connection, LIMIT, command};
-use super::pair::{FIRST_MAC, KEYWORD, Pair, nft};
+use super::pair::{FIRST_MAC, KEYWORD, Pair, Settings, nft};
 use crate::harness::lab::Lab;
-use crate::harness::protocol::Protocol;
+use crate::harness::protocol::{HIGH, Protocol};
 
 const DROP_ADVERTS: &str =
     "add table inet cut { chain in { type filter hook input priority 0; meta l4proto vrrp drop; }; }";
@@ -95,6 +96,23 @@ fn why_names_a_pause_that_has_changed_no_state_even_without_the_keyword() {
         let why = command(&pair.nodes[0], arguments);
         assert!(why.contains("this host or vrrpd was paused, and sent no advert for "), "{why}");
     }
+}
+
+#[test]
+fn an_upgrade_does_not_turn_the_drain_after_a_preemption_into_a_grace_period() {
+    let check = Check::new();
+    let pair = check.start_pair("", "");
+    let mut connection = pair.connect(0);
+    pair.nodes[1].write_configuration(&pair.protocol.configuration(2, HIGH + 1, &[KEYWORD]));
+    command(&pair.nodes[1], &["reload"]);
+    pair.wait_for_master(1);
+    command(&pair.nodes[0], &["upgrade"]);
+
+    check.fail();
+    command(&pair.nodes[0], &["wait", "VI_1", "fault"]);
+    let is_draining = || Settings::of(pair.nodes[0].host()) != pair.original[0];
+    pair.lab.assert_holds(GRACE_PERIOD + Duration::from_secs(1), "node 1 drains", is_draining);
+    connection.assert_works();
 }
 
 /// A hiccup must end within seconds, so these tests run alone.
