@@ -9,7 +9,7 @@ use vrrpd_config::{Request, read};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{AdvertInterval, Instant, Priority, Seconds};
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::vrrp::{Adverts, Counters, Reason, State};
+use vrrpd_proto::vrrp::{AdvertStatus, Counters, Reason, State};
 
 use crate::api::Explanation;
 use crate::state::{Description, StateCache};
@@ -77,6 +77,6 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         foreign_vips: Vec::new(),
         lacks_vip: false,
         penalties: Vec::new(),
-        adverts: Adverts::Unknown,
+        adverts: AdvertStatus::Unknown,
     }
 }

@@ -70,7 +70,7 @@ impl<'a> Indexed<'a> {
     }
 
     /// Returns the name by which commands refer to an instance: that of its sync group, or else its own.
-    pub(super) fn unit_of(&self, instance: &'a VrrpInstance) -> &'a str {
+    pub(super) fn election_group_of(&self, instance: &'a VrrpInstance) -> &'a str {
         self.group_of(instance).map_or(&instance.name, |group| &group.name)
     }
 

@@ -37,16 +37,16 @@ pub(super) fn add<'a>(edit: &Edit<'a>, facts: &'a Facts, plan: &mut Plan) {
         }
         match after {
             Some(group) => groups.entry(&group.name).or_default().push(member),
-            None => of_unit(&[member], facts, plan),
+            None => of_election_group(&[member], facts, plan),
         }
     }
     for members in groups.values() {
-        of_unit(members, facts, plan);
+        of_election_group(members, facts, plan);
     }
 }
 
 /// Examines a sync group, or an instance that is in none.
-fn of_unit(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
+fn of_election_group(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
     if let Some(check) = members.iter().find_map(|member| member.estimate.fault.as_ref()) {
         for member in members {
             member.add_fault(check, facts, plan);
@@ -150,7 +150,7 @@ impl Member<'_> {
         }
     }
 
-    /// Returns why this instance may make the masters of its unit step down.
+    /// Returns why this instance may make the masters of its election group step down.
     fn reason_to_lose(&self, is_grouped: bool, facts: &Facts) -> Option<String> {
         let Estimate { min, max, untried, .. } = &self.estimate;
         if is_grouped && (self.is_started_again() || self.is_regrouped && !self.is(State::Master, facts)) {
@@ -175,7 +175,7 @@ impl Member<'_> {
         }
     }
 
-    /// Returns why this instance may make its unit take over.
+    /// Returns why this instance may make its election group take over.
     fn reason_to_gain(&self, facts: &Facts) -> Option<String> {
         let Estimate { min, max, may_recover, .. } = self.estimate;
         let outranks = |peers: &Peers| {

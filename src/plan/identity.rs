@@ -107,13 +107,13 @@ fn missing_maintenance<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &F
     let in_service: Vec<_> =
         affected.iter().filter(|affected| !facts.maintenance.contains(&affected.running.name)).collect();
     let reason = &in_service.first()?.reason;
-    let units: BTreeSet<&str> =
-        in_service.iter().map(|affected| edit.old.unit_of(affected.running)).collect();
+    let groups: BTreeSet<&str> =
+        in_service.iter().map(|affected| edit.old.election_group_of(affected.running)).collect();
 
     Some(format!(
         "the edit {reason}, which could run a service on two nodes or get a node fenced unless {} is in maintenance; \
          `vrrpd reload --dry-run` prints the safe order",
-        Vec::from_iter(units).join(" and ")
+        Vec::from_iter(groups).join(" and ")
     ))
 }
 

@@ -17,8 +17,11 @@ pub(super) fn add<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<Pa
     for pair in edit.edited_instances() {
         sources.extend(vips(pair.before()).difference(&vips(pair.after())).map(|vip| (*vip, pair)));
     }
-    let units = |pair: Pair<&'a VrrpInstance>| {
-        (pair.before().map(|old| edit.old.unit_of(old)), pair.after().map(|new| edit.new.unit_of(new)))
+    let groups = |pair: Pair<&'a VrrpInstance>| {
+        (
+            pair.before().map(|old| edit.old.election_group_of(old)),
+            pair.after().map(|new| edit.new.election_group_of(new)),
+        )
     };
     let name = |pair: Pair<&'a VrrpInstance>| pair.before().unwrap_or(pair.latest()).name.as_str();
     let mut affected = Vec::new();
@@ -30,7 +33,7 @@ pub(super) fn add<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<Pa
         for vip in after.difference(&before) {
             // The members of a sync group have the same master.
             if let Some(&source) = sources.get(vip)
-                && units(source) != units(target)
+                && groups(source) != groups(target)
             {
                 let message = format!(
                     "split brain: VIP {vip} moves from {} to {}, so a node without this edit may hold it too, \

@@ -34,18 +34,19 @@ pub(super) fn with_maintenance<'a>(
     instances: &[Pair<&'a VrrpInstance>],
     stops_master: bool,
 ) -> Vec<String> {
-    let units: BTreeSet<_> =
-        instances.iter().filter_map(|pair| Some(edit.old.unit_of(pair.before()?))).collect();
-    let roles = if units.len() > 1 {
+    let groups: BTreeSet<_> =
+        instances.iter().filter_map(|pair| Some(edit.old.election_group_of(pair.before()?))).collect();
+    let roles = if groups.len() > 1 {
         " If several nodes are MASTER of these instances, treat all but one of them as backups."
     } else {
         ""
     };
-    let new_units = instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect();
+    let new_groups =
+        instances.iter().filter_map(|pair| Some(edit.new.election_group_of(pair.after()?))).collect();
     // A new instance starts in maintenance only if the whole node is in it.
     let adds_instance = instances.iter().any(|pair| pair.before().is_none());
     let [old, new] =
-        [units, new_units].map(|names| if adds_instance { ALL.to_owned() } else { arguments(names) });
+        [groups, new_groups].map(|names| if adds_instance { ALL.to_owned() } else { arguments(names) });
     let check =
         if stops_master { ", and check that `vrrpd status` reports no etcd or fencing problem" } else { "" };
     let mut steps = vec![

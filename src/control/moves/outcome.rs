@@ -11,7 +11,7 @@ use vrrpd_proto::engine::{
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
-use vrrpd_proto::vrrp::{Adverts, State};
+use vrrpd_proto::vrrp::{AdvertStatus, State};
 
 use crate::api::{MoveState, Outcome, RefusalReason, ReportedServiceState, Timestamp};
 use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY, shorten};
@@ -63,7 +63,7 @@ impl Conclusion {
         let OperatorReply::Ended(outcomes) = &self.reply else { return };
         let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
         for ((name, outcome), progress) in moved.zip(&mut self.progress) {
-            if let (TargetOutcome::HandedOver(..), Progress::Unknown) = (outcome, &*progress)
+            if let (TargetOutcome::Moved(..), Progress::Unknown) = (outcome, &*progress)
                 && let Some(&holder) = holders.get(&**name)
             {
                 *progress = Progress::Complete(holder.to_owned());
@@ -180,22 +180,20 @@ pub(super) fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
 /// Returns the way back, if `outcome` is a switchover to another node.
 fn failback_of(outcome: &TargetOutcome) -> Option<Failback> {
     match outcome {
-        TargetOutcome::HandedOver(.., failback) | TargetOutcome::Unconfirmed { failback, .. } => {
-            Some(*failback)
-        }
+        TargetOutcome::Moved(.., failback) | TargetOutcome::Unconfirmed { failback, .. } => Some(*failback),
         _ => None,
     }
 }
 
 fn peer_of(outcome: &TargetOutcome) -> Option<IpAddr> {
     match outcome {
-        TargetOutcome::NotMaster(_, Adverts::From(peer, _))
-        | TargetOutcome::InMaintenance(Adverts::From(peer, _))
-        | TargetOutcome::Rejoined(.., Adverts::From(peer, _))
-        | TargetOutcome::RejoinedInFault(Adverts::From(peer, _))
-        | TargetOutcome::StaysBackup(_, Adverts::From(peer, _))
-        | TargetOutcome::StaysInFault(Adverts::From(peer, _))
-        | TargetOutcome::HandedOver(Some((peer, _)), ..)
+        TargetOutcome::NotMaster(_, AdvertStatus::From(peer, _))
+        | TargetOutcome::InMaintenance(AdvertStatus::From(peer, _))
+        | TargetOutcome::Rejoined(.., AdvertStatus::From(peer, _))
+        | TargetOutcome::RejoinedInFault(AdvertStatus::From(peer, _))
+        | TargetOutcome::StaysBackup(_, AdvertStatus::From(peer, _))
+        | TargetOutcome::StaysInFault(AdvertStatus::From(peer, _))
+        | TargetOutcome::Moved(Some((peer, _)), ..)
         | TargetOutcome::Unconfirmed { peer, .. }
         | TargetOutcome::InMaintenanceUnverified(peer)
         | TargetOutcome::PeerDegraded { peer: DegradedPeer { address: peer, .. }, .. }
@@ -209,7 +207,7 @@ fn peer_of(outcome: &TargetOutcome) -> Option<IpAddr> {
 fn is_done(outcome: &TargetOutcome) -> bool {
     match outcome {
         TargetOutcome::Announced
-        | TargetOutcome::HandedOver(..)
+        | TargetOutcome::Moved(..)
         | TargetOutcome::InMaintenance(_)
         | TargetOutcome::InMaintenanceUnverified(_)
         | TargetOutcome::ForcedOut(_)
@@ -254,7 +252,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
 fn reported_message(name: &str, outcome: &TargetOutcome, peer: &str, progress: &Progress) -> Option<String> {
     let text = match (progress, outcome) {
         (Progress::Unknown, _) => return None,
-        (Progress::Complete(node), TargetOutcome::HandedOver(master, gap, _)) => {
+        (Progress::Complete(node), TargetOutcome::Moved(master, gap, _)) => {
             describe_switchover(node, *master, *gap)
         }
         (Progress::Complete(node), _) => format!("{node} holds the VIP and runs its services"),
@@ -268,10 +266,10 @@ fn reported_message(name: &str, outcome: &TargetOutcome, peer: &str, progress: &
 /// Describes an outcome by what this node has observed. `peer` is the name for the result of [`peer_of`].
 fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
     let argument = name_argument(name);
-    let master_text = |adverts: &Adverts| match adverts {
-        Adverts::From(_, priority) => format!("{peer} is MASTER with priority {priority}"),
-        Adverts::Absent => "no other node is advertising as MASTER".to_owned(),
-        Adverts::Unknown => "it is not known whether another node is MASTER".to_owned(),
+    let master_text = |adverts: &AdvertStatus| match adverts {
+        AdvertStatus::From(_, priority) => format!("{peer} is MASTER with priority {priority}"),
+        AdvertStatus::Absent => "no other node is advertising as MASTER".to_owned(),
+        AdvertStatus::Unknown => "it is not known whether another node is MASTER".to_owned(),
     };
     match outcome {
         TargetOutcome::Announced => {
@@ -285,7 +283,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
                 "{name} was stalled and is checking whether another node is MASTER; try again in a moment"
             )
         }
-        TargetOutcome::NotMaster(state, Adverts::From(..)) => {
+        TargetOutcome::NotMaster(state, AdvertStatus::From(..)) => {
             format!("{name} is {state} on this node; run the command on the MASTER, {peer}")
         }
         TargetOutcome::NotMaster(state, adverts) => {
@@ -294,7 +292,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
                 master_text(adverts)
             )
         }
-        TargetOutcome::HandedOver(master, gap, way_back) => format!(
+        TargetOutcome::Moved(master, gap, way_back) => format!(
             "{name}: {}. That node's health was not verified. {}.",
             describe_switchover(peer, *master, *gap),
             undo_hint(name, peer, *way_back)
@@ -409,13 +407,13 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         ),
         TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(master)),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
-        TargetOutcome::Rejoined(ours, true, Adverts::From(_, theirs)) if theirs < ours => format!(
+        TargetOutcome::Rejoined(ours, true, AdvertStatus::From(_, theirs)) if theirs < ours => format!(
             "{name} is out of maintenance; this node (priority {ours}) will take over from {peer} (priority {theirs})"
         ),
         TargetOutcome::Rejoined(ours, _, master) => {
             format!("{name} is out of maintenance, with priority {ours}; {}", master_text(master))
         }
-        TargetOutcome::StaysBackup(ours, Adverts::From(_, theirs)) => format!(
+        TargetOutcome::StaysBackup(ours, AdvertStatus::From(_, theirs)) => format!(
             "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. If `vrrpd status` \
              shows a failure or maintenance on this node, resolve that first. Otherwise, run \
              `vrrpd switchover {argument}` on {peer}"
@@ -609,7 +607,7 @@ mod tests {
 
     #[test]
     fn a_failed_return_advises_a_repair_before_another_switchover() {
-        let adverts = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+        let adverts = AdvertStatus::From([10, 0, 0, 2].into(), Priority::DEFAULT);
         let text = message("web", &TargetOutcome::StaysBackup(Priority::DEFAULT, adverts), "lb2");
         let (before, _) = text.split_once("`vrrpd switchover web` on lb2").unwrap();
         assert!(before.contains("a failure or maintenance on this node"), "{text}");
@@ -629,7 +627,7 @@ mod tests {
     #[test]
     fn the_new_masters_report_decides_unless_it_is_missing() {
         let (peer, priority, failback) = ([10, 0, 0, 2].into(), Priority::DEFAULT, Failback::MaintenanceOff);
-        let moved = TargetOutcome::HandedOver(Some((peer, priority)), Duration::ZERO, failback);
+        let moved = TargetOutcome::Moved(Some((peer, priority)), Duration::ZERO, failback);
         let unconfirmed = TargetOutcome::Unconfirmed { peer, priority, is_conclusive: false, failback };
         let stuck = Progress::Stuck("service db is retrying on lb2".to_owned());
         for (outcome, progress, expected) in [
@@ -639,7 +637,7 @@ mod tests {
             (&unconfirmed, Progress::Complete("lb2".to_owned()), "Done: web: lb2 holds the VIP"),
         ] {
             let reply = OperatorReply::Ended(vec![
-                ("db".into(), TargetOutcome::InMaintenance(Adverts::Absent)),
+                ("db".into(), TargetOutcome::InMaintenance(AdvertStatus::Absent)),
                 ("web".into(), outcome.clone()),
             ]);
             assert_eq!(switched_over(&reply), ["web"]);

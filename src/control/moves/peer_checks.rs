@@ -237,7 +237,7 @@ impl Stage {
             }
             Self::Before(OperatorCommand { names, action, .. }, _) => {
                 let release =
-                    matches!(verified(*action), Some(OperatorAction::VerifiedHandover { release: true, .. }));
+                    matches!(verified(*action), Some(OperatorAction::VerifiedMove { release: true, .. }));
                 SwitchoverQuery::Before { names: names.clone(), to, release }
             }
             Self::After { reply, .. } => {
@@ -256,10 +256,10 @@ fn is_rejoin(action: OperatorAction) -> bool {
 fn verified(action: OperatorAction) -> Option<OperatorAction> {
     match action {
         OperatorAction::SwitchOver { release } => {
-            Some(OperatorAction::VerifiedHandover { release, maintenance: false })
+            Some(OperatorAction::VerifiedMove { release, maintenance: false })
         }
         OperatorAction::EnterMaintenance { release, force: false } => {
-            Some(OperatorAction::VerifiedHandover { release, maintenance: true })
+            Some(OperatorAction::VerifiedMove { release, maintenance: true })
         }
         _ => None,
     }
@@ -402,7 +402,7 @@ mod tests {
             [(Progress::Stuck(reason()), STUCK_TIMEOUT), (Progress::Waiting(reason()), TAKEOVER_TIMEOUT)]
         {
             let mut checks = enabled();
-            let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
+            let moved = TargetOutcome::Moved(None, Duration::ZERO, Failback::SwitchoverBack);
             assert_eq!(
                 checks.after(Instant::ZERO, 1, OperatorReply::Ended(vec![("web".into(), moved)])),
                 None
@@ -423,7 +423,7 @@ mod tests {
     #[test]
     fn an_incomplete_takeover_fails_even_if_the_later_polls_are_lost() {
         let (mut checks, mut now) = (enabled(), Instant::ZERO);
-        let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
+        let moved = TargetOutcome::Moved(None, Duration::ZERO, Failback::SwitchoverBack);
         assert_eq!(checks.after(Instant::ZERO, 1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
         let mut first = Some(Progress::Stuck("the reason".to_owned()));
         let last = loop {

@@ -72,7 +72,7 @@ fn on_hold(evidence: char) -> GroupObservation {
 }
 
 fn begin(kind: MoveKind, before: Vec<GroupObservation>) -> Verification {
-    let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::MaintenanceOff);
+    let moved = TargetOutcome::Moved(None, Duration::ZERO, Failback::MaintenanceOff);
     let conclusion = Conclusion::unreported(OperatorReply::Ended(vec![("web".into(), moved)]));
     Verification::new(kind, conclusion, before, at(0))
 }

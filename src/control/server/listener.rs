@@ -370,7 +370,7 @@ mod tests {
     use vrrpd_model::units::Priority;
     use vrrpd_proto::engine::{AdminOverride, InstanceStatus};
     use vrrpd_proto::health::{ObjectKind, Problem};
-    use vrrpd_proto::vrrp::{AdminState, Adverts, State};
+    use vrrpd_proto::vrrp::{AdminState, AdvertStatus, State};
 
     use super::*;
     use crate::test_support::{at, cache_for, instance_status};
@@ -397,7 +397,7 @@ mod tests {
         for status in [
             InstanceStatus { is_notifying: true, ..backup() },
             InstanceStatus { admin_override: Some(maintenance), ..backup() },
-            InstanceStatus { adverts: Adverts::From(peer, priority), ..instance_status(State::Fault) },
+            InstanceStatus { adverts: AdvertStatus::From(peer, priority), ..instance_status(State::Fault) },
         ] {
             assert_eq!(held_and_settled(status, Vec::new()), [true, false]);
         }

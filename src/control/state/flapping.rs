@@ -147,7 +147,7 @@ impl<'a> Move<'a> {
         let is_certain = match (left_for, entry.election?) {
             // Automatic switchovers have a limit and a warning of their own.
             (Some(Reason::ClientProbe(_)), _) => return None,
-            (Some(Reason::Switchover(_) | Reason::Maintenance | Reason::MaintenanceHandover(..)), _) => {
+            (Some(Reason::Switchover(_) | Reason::Maintenance | Reason::MaintenanceMove(..)), _) => {
                 return None;
             }
             // The services were restarted on this node, so the VIPs have not moved.

@@ -11,7 +11,7 @@ use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::track::ClientProbeState;
-use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
+use vrrpd_proto::vrrp::{AdminState, AdvertStatus, Conflict, Difference, State};
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
@@ -97,7 +97,7 @@ impl<'a> FailureIndex<'a> {
         if status.state == State::Master && self.cannot_fence.contains(name) {
             failing.push(Failure::FenceDevice);
         }
-        if self.lacks_lease.contains(name) && status.adverts == Adverts::Absent {
+        if self.lacks_lease.contains(name) && status.adverts == AdvertStatus::Absent {
             failing.push(Failure::AdvertReception);
         }
         failing
@@ -158,7 +158,7 @@ pub(crate) fn node_report<'a>(
             master_not_in_peers: status.is_master_not_in_peers,
             outranks_master: status.master.is_some_and(|(_, priority)| priority < status.priority),
             foreign_vips: status.foreign_vips.clone(),
-            rejects_master: master.is_some() && !matches!(status.adverts, Adverts::From(..)),
+            rejects_master: master.is_some() && !matches!(status.adverts, AdvertStatus::From(..)),
             no_master: !is_master && shows_no_master(status),
             second_holder: if is_master { other_holders(status).next().map(Conflict::peer) } else { None },
             service_down: failures.is_service_down(name, &services)
@@ -269,21 +269,21 @@ fn shows_no_master(status: &InstanceStatus) -> bool {
     // Nodes whose services keep failing resign so often that the master down interval rarely passes.
     let has_given_up = status.state == State::Backup
         && status.takeover.as_ref().is_some_and(|takeover| takeover.demoted_by.is_some());
-    (status.adverts == Adverts::Absent || (has_given_up && status.adverts == Adverts::Unknown))
+    (status.adverts == AdvertStatus::Absent || (has_given_up && status.adverts == AdvertStatus::Unknown))
         && !may_be_leased
 }
 
 /// Returns the router that advertises the VIPs, even if the instance rejects its adverts.
 fn other_master(status: &InstanceStatus) -> Option<IpAddr> {
     match status.adverts {
-        Adverts::From(address, _) => Some(address),
-        Adverts::Absent | Adverts::Unknown => other_holders(status).find_map(Conflict::router),
+        AdvertStatus::From(address, _) => Some(address),
+        AdvertStatus::Absent | AdvertStatus::Unknown => other_holders(status).find_map(Conflict::router),
     }
 }
 
 /// Whether the instance accepts the adverts of a master with which it has no VIP in common.
 fn follows_other_vips(status: &InstanceStatus) -> bool {
-    let Adverts::From(master, _) = status.adverts else { return false };
+    let AdvertStatus::From(master, _) = status.adverts else { return false };
     status.conflicts.iter().any(|(_, one)| *one == Conflict::Disagreement(master, Difference::Addresses))
 }
 
@@ -336,11 +336,11 @@ mod tests {
     #[test]
     fn a_node_whose_services_failed_shows_no_master_until_one_advertises() {
         let penalty = FailurePenalty { service: None, until: None, backoff_until: None };
-        let from_master = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+        let from_master = AdvertStatus::From([10, 0, 0, 2].into(), Priority::DEFAULT);
         for (demoted_by, adverts, expected) in [
-            (Some(penalty.clone()), Adverts::Unknown, true),
+            (Some(penalty.clone()), AdvertStatus::Unknown, true),
             (Some(penalty), from_master, false),
-            (None, Adverts::Unknown, false),
+            (None, AdvertStatus::Unknown, false),
         ] {
             let takeover = Some(Box::new(TakeoverStatus {
                 name: "web".to_owned(),

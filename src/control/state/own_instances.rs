@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::track::ClientProbeState;
-use vrrpd_proto::vrrp::Adverts;
+use vrrpd_proto::vrrp::AdvertStatus;
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
@@ -16,8 +16,8 @@ pub(super) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> 
     let mut instances = HashMap::new();
     for (described, status) in cache.instances() {
         let outranks_master = match status.adverts {
-            Adverts::From(_, priority) => Some(status.priority > priority),
-            Adverts::Absent | Adverts::Unknown => None,
+            AdvertStatus::From(_, priority) => Some(status.priority > priority),
+            AdvertStatus::Absent | AdvertStatus::Unknown => None,
         };
         let drain = status.drain.as_ref().map(|drain| Drain::of(**drain, cache.clock()));
         let instance = OwnInstance {

@@ -3,7 +3,7 @@
 use vrrpd_model::units::{Instant, master_down};
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::takeover::fence::FenceProblem;
-use vrrpd_proto::vrrp::{AdminState, Adverts, State};
+use vrrpd_proto::vrrp::{AdminState, AdvertStatus, State};
 
 use super::description::InstanceDescription;
 use crate::api::{
@@ -38,7 +38,7 @@ impl<'a> StatusView<'a> {
                 let (address, priority) = status.master?;
                 (Some(address), priority)
             }
-            (State::Init | State::Fault, Adverts::From(address, priority)) => (Some(address), priority),
+            (State::Init | State::Fault, AdvertStatus::From(address, priority)) => (Some(address), priority),
             (State::Init | State::Fault, _) => return None,
         };
         Some(Master { address, priority: priority.get(), is_self: self.is_master() })

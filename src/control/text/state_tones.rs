@@ -60,20 +60,20 @@ mod tests {
     use vrrpd_model::units::Priority;
     use vrrpd_proto::engine::InstanceStatus;
     use vrrpd_proto::health::{Code, ObjectKind, Problem};
-    use vrrpd_proto::vrrp::{Adverts, Fault, State};
+    use vrrpd_proto::vrrp::{AdvertStatus, Fault, State};
 
     use super::*;
     use crate::test_support::{at, cache_for, instance_status};
 
     #[test]
     fn a_role_fault_is_critical_only_with_a_problem_or_without_a_master() {
-        let from_master = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+        let from_master = AdvertStatus::From([10, 0, 0, 2].into(), Priority::DEFAULT);
         let problem =
             Problem::new(Code::CheckFailed, ObjectKind::Check, "haproxy", at(1), "").affecting(["web"]);
         for (adverts, problems, expected) in [
             (from_master, Vec::new(), Tone::Plain),
             (from_master, vec![problem], Tone::Critical),
-            (Adverts::Absent, Vec::new(), Tone::Critical),
+            (AdvertStatus::Absent, Vec::new(), Tone::Critical),
         ] {
             let mut cache = cache_for(
                 "track_file leader {\nfile /run/leader\nselects_role\n}\n\

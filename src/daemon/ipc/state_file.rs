@@ -31,7 +31,7 @@ use super::state_records::{
     SESSION_UNKNOWN, SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word,
     drain_word, name_hash, read_whole, session_word, state_word,
 };
-pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
+pub(crate) use super::state_records::{MAGIC, Records, StateRecord, build_hash};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::run_files::RunFile;
 
@@ -426,7 +426,7 @@ impl StateWriter {
 
     /// Records the state of an instance or sync group, and whether the notify scripts for that state have yet to start.
     pub(crate) fn record_state(&self, id: InstanceId, state: State, notify_pending: bool) {
-        let word = state_word(&Record::new(state, notify_pending));
+        let word = state_word(&StateRecord::new(state, notify_pending));
         self.store(self.instances.get(&id), 2, word);
         self.store(self.groups.get(&id), 2, GROUP + word);
     }

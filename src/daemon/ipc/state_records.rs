@@ -93,7 +93,7 @@ const DRAIN_PROGRESS: [Option<DrainProgress>; 7] = [
 
 /// The saved state of one VRRP instance or sync group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Record {
+pub(crate) struct StateRecord {
     pub(crate) state: State,
     /// When the instance last sent an advert.
     pub(crate) last_advert: Instant,
@@ -101,7 +101,7 @@ pub(crate) struct Record {
     pub(crate) notify_pending: bool,
 }
 
-impl Record {
+impl StateRecord {
     /// Creates a record without an advert.
     pub(crate) fn new(state: State, notify_pending: bool) -> Self {
         Self { state, last_advert: Instant::ZERO, notify_pending }
@@ -125,8 +125,8 @@ impl SavedScript {
 /// The parsed contents of a state file. Everything is keyed by a hash of its name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Records {
-    pub(crate) instances: FxHashMap<u64, Record>,
-    pub(crate) groups: FxHashMap<u64, Record>,
+    pub(crate) instances: FxHashMap<u64, StateRecord>,
+    pub(crate) groups: FxHashMap<u64, StateRecord>,
     /// The latest notify scripts of each instance and sync group, which may have exited.
     pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
     /// The instances that are draining.
@@ -234,7 +234,7 @@ impl Records {
     pub(crate) fn resumed(&self, past: &[ResumeState]) -> Self {
         let record = |past: &ResumeState| {
             let ResumeState { state, last_advert, is_notify_pending: notify_pending, .. } = *past;
-            (build_hash(&past.key), Record { state, last_advert, notify_pending })
+            (build_hash(&past.key), StateRecord { state, last_advert, notify_pending })
         };
         let instances = past.iter().map(record).collect();
         // Only masters resume, so any other group starts again and is notified again.
@@ -245,7 +245,7 @@ impl Records {
     }
 
     /// Returns the saved state of the VRRP instance with this key.
-    pub(crate) fn instance(&self, key: &InstanceKey) -> Option<&Record> {
+    pub(crate) fn instance(&self, key: &InstanceKey) -> Option<&StateRecord> {
         self.instances.get(&build_hash(key))
     }
 
@@ -327,16 +327,16 @@ pub(crate) fn read_whole(file: &File) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn record(last_advert: u64, word: u64) -> Option<Record> {
+fn record(last_advert: u64, word: u64) -> Option<StateRecord> {
     let state = *STATES.get(usize::try_from(word & !NOTIFY_PENDING).ok()?)?;
-    Some(Record {
+    Some(StateRecord {
         state,
         last_advert: Instant::from_nanos(last_advert),
         notify_pending: word & NOTIFY_PENDING != 0,
     })
 }
 
-pub(crate) fn state_word(record: &Record) -> u64 {
+pub(crate) fn state_word(record: &StateRecord) -> u64 {
     let state = STATES.iter().position(|state| *state == record.state).unwrap_or_default() as u64;
     state | if record.notify_pending { NOTIFY_PENDING } else { 0 }
 }

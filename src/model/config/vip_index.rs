@@ -6,19 +6,20 @@ use std::net::IpAddr;
 use super::model::Model;
 use super::probe::{Probe, ProbeHost};
 
-/// The VIPs of a configuration. A unit is a sync group, or an instance outside any: its VIPs are always on one node.
+/// The VIPs of a configuration. An election group is a sync group, or an instance outside any: its VIPs are always
+/// on one node.
 #[derive(Debug)]
 pub struct VipIndex<'m> {
-    /// The unit of each member of a sync group.
-    groups: HashMap<&'m str, Unit<'m>>,
-    /// The instance that has a VIP in a unit. Several units can have the same VIP, as on different links.
-    in_unit: HashMap<(IpAddr, Unit<'m>), &'m str>,
+    /// The election group of each member of a sync group.
+    groups: HashMap<&'m str, ElectionGroup<'m>>,
+    /// The instance that has a VIP in an election group. Several groups can have the same VIP, as on different links.
+    in_election_group: HashMap<(IpAddr, ElectionGroup<'m>), &'m str>,
     /// The first instance that has each VIP.
     first: HashMap<IpAddr, &'m str>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Unit<'m> {
+enum ElectionGroup<'m> {
     Instance(&'m str),
     SyncGroup(&'m str),
 }
@@ -35,17 +36,18 @@ pub struct InstanceVip<'m> {
 impl<'m> VipIndex<'m> {
     /// Indexes the VIPs of all instances.
     pub fn new(model: &'m Model) -> Self {
-        let mut index = Self { groups: HashMap::new(), in_unit: HashMap::new(), first: HashMap::new() };
+        let mut index =
+            Self { groups: HashMap::new(), in_election_group: HashMap::new(), first: HashMap::new() };
         for group in &model.sync_groups {
             for member in &group.members {
-                index.groups.insert(member, Unit::SyncGroup(&group.name));
+                index.groups.insert(member, ElectionGroup::SyncGroup(&group.name));
             }
         }
 
         for instance in &model.instances {
-            let unit = index.unit_of(&instance.name);
+            let group = index.election_group_of(&instance.name);
             for vip in instance.all_addresses() {
-                index.in_unit.entry((vip.prefix.address(), unit)).or_insert(&instance.name);
+                index.in_election_group.entry((vip.prefix.address(), group)).or_insert(&instance.name);
                 index.first.entry(vip.prefix.address()).or_insert(&instance.name);
             }
         }
@@ -59,7 +61,7 @@ impl<'m> VipIndex<'m> {
 
     /// Returns `address` if it is a VIP of `instance`, or of another member of its sync group.
     pub fn own_vip(&self, instance: &'m str, address: IpAddr) -> Option<InstanceVip<'m>> {
-        let instance = self.in_unit.get(&(address, self.unit_of(instance)))?;
+        let instance = self.in_election_group.get(&(address, self.election_group_of(instance)))?;
         Some(InstanceVip { vip: address, instance })
     }
 
@@ -75,7 +77,7 @@ impl<'m> VipIndex<'m> {
         None
     }
 
-    fn unit_of(&self, instance: &'m str) -> Unit<'m> {
-        self.groups.get(instance).copied().unwrap_or(Unit::Instance(instance))
+    fn election_group_of(&self, instance: &'m str) -> ElectionGroup<'m> {
+        self.groups.get(instance).copied().unwrap_or(ElectionGroup::Instance(instance))
     }
 }

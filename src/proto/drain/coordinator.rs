@@ -13,7 +13,6 @@ use super::context::NodeContext;
 use super::departure::Departure;
 use super::drain::Drain;
 use super::endpoint::Endpoint;
-use super::failure::Failure;
 use super::forwarding::{Destination, Forwarding};
 use super::grace::Health;
 use super::mac_table::HeardAdvert;
@@ -23,6 +22,7 @@ use super::record::DrainRecord;
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainProgress, DrainStatus};
+use super::suspected_hiccup::SuspectedHiccup;
 use super::warning::DrainWarning;
 use super::{new_master, old_master};
 use crate::vrrp::{HiccupCause, InstanceId, Predecessor};
@@ -111,7 +111,7 @@ impl DrainCoordinator {
 
     /// Records that an instance has left MASTER because of a failure that began at `since`, and may be a hiccup.
     pub(crate) fn watch_failure(&mut self, now: Instant, id: InstanceId, since: Instant, cause: HiccupCause) {
-        self.record(id).0.watch_failure(Failure::new(now, since, cause));
+        self.record(id).0.watch_failure(SuspectedHiccup::new(now, since, cause));
     }
 
     /// Ends an instance's drain and forwarding, because it no longer has the keyword.

@@ -20,9 +20,9 @@ mod action;
 mod context;
 mod coordinator;
 mod departure;
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod drain;
 mod endpoint;
-mod failure;
 mod forwarding;
 mod grace;
 mod mac_table;
@@ -35,6 +35,7 @@ mod rivals;
 mod settings;
 mod signal;
 mod status;
+mod suspected_hiccup;
 mod target;
 mod timing;
 mod warning;

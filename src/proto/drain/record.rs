@@ -8,7 +8,6 @@ use super::context::NodeContext;
 use super::departure::Departure;
 use super::drain::{Drain, RESET_MARGIN};
 use super::endpoint::Endpoint;
-use super::failure::{Failure, Verdict};
 use super::grace::Health;
 use super::new_master::{self, NewMaster};
 use super::notice::Notice;
@@ -16,6 +15,7 @@ use super::old_master::{self, OldMaster};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainKind, DrainProgress, DrainStatus, NoticeProgress};
+use super::suspected_hiccup::{SuspectedHiccup, Verdict};
 use super::timing::{FORWARDING_MARGIN, GRACE_PERIOD};
 use super::warning::DrainWarning;
 use crate::vrrp::{InstanceId, Predecessor};
@@ -32,7 +32,7 @@ pub(super) struct DrainRecord {
     /// The `notify_drain` script, until it has run.
     notice: Option<Notice>,
     /// The failure that has made the instance leave MASTER, while it may be a hiccup.
-    failure: Option<Failure>,
+    failure: Option<SuspectedHiccup>,
     /// What the host has last been told to store for the next VRRP process.
     saved: Option<DrainProgress>,
 }
@@ -155,7 +155,7 @@ impl DrainRecord {
         self.advance_old_master(now, old_master::Input::Reconfigured, node, out);
     }
 
-    pub(super) fn watch_failure(&mut self, failure: Failure) {
+    pub(super) fn watch_failure(&mut self, failure: SuspectedHiccup) {
         self.failure = Some(failure);
     }
 }

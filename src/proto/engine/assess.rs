@@ -10,7 +10,7 @@ use vrrpd_model::units::{IfIndex, IfName, Priority, Weight, is_link_local};
 use vrrpd_model::weights::{Effect, effect_of_check, effect_of_file};
 
 use super::index::Index;
-use super::tracking::{Tracking, Tracks};
+use super::tracking::{TrackedObjects, Tracking};
 use crate::track::{Interfaces, Link, ScriptMonitor, ScriptState};
 use crate::vrrp::{
     AdminState, Announcement, Fault, HeldResources, InstanceConditions, InterfaceAddress, InterfaceRoute,
@@ -71,7 +71,7 @@ pub(super) struct HostView<'a> {
     pub(super) index: &'a Index,
     pub(super) tracking: &'a Tracking,
     /// The objects that the instance tracks.
-    pub(super) tracks: &'a Tracks,
+    pub(super) tracks: &'a TrackedObjects,
     /// The interface on which the VRRP instance last sent and received adverts.
     pub(super) last_interface: Option<IfIndex>,
     /// A master's source address that a network manager has removed, and is expected to add again.

@@ -8,12 +8,12 @@ use vrrpd_model::units::Priority;
 use super::action::Listen;
 use super::assess::{self, HostView};
 use super::causes::Circumstances;
-use super::commands::AdminStates;
+use super::commands::AdminStateTable;
 use super::event::{FailedVirtualServers, IpvsStatus};
 use super::group::SyncGroups;
 use super::host::HostState;
 use super::index::Index;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use super::tracking::Tracking;
 use crate::takeover::coordinator::Coordinator;
 use crate::vrrp::{AdminState, Fault, InstanceConditions, Reason, Slot};
@@ -25,9 +25,9 @@ pub(super) struct Assessor<'a> {
     pub(super) index: &'a Index,
     pub(super) host: &'a HostState,
     pub(super) tracking: &'a Tracking,
-    pub(super) instances: &'a Instances,
+    pub(super) instances: &'a InstanceTable,
     pub(super) groups: &'a SyncGroups,
-    pub(super) admin: &'a AdminStates,
+    pub(super) admin: &'a AdminStateTable,
     pub(super) takeovers: &'a Coordinator,
 }
 
@@ -123,7 +123,7 @@ impl<'a> Assessor<'a> {
         let command_of = |slot| self.admin.get(self.instances.id(slot)).map(|admin| &*admin.info);
         let command = match instance.election().reason() {
             Reason::Maintenance
-            | Reason::MaintenanceHandover(..)
+            | Reason::MaintenanceMove(..)
             | Reason::Switchover(_)
             | Reason::ClientProbe(_) => {
                 command_of(slot).or_else(|| self.groups.siblings(slot).into_iter().find_map(command_of))

@@ -37,7 +37,7 @@ pub(super) struct Circumstances<'a> {
 
 /// What must be remembered from one state change to explain a later one.
 #[derive(Debug, Default)]
-pub(super) struct Causes {
+pub(super) struct CauseMemory {
     /// The failures for which each instance is in FAULT, or has lost the election.
     failures: FxHashMap<InstanceId, Box<[Fault]>>,
     /// The last change of a sync group member that the other members follow: its time, group and description.
@@ -47,7 +47,7 @@ pub(super) struct Causes {
     previous: Option<(Redacted, Redacted)>,
 }
 
-impl Causes {
+impl CauseMemory {
     /// Records the current faults of an instance in FAULT, so that its recovery can name them.
     pub(super) fn record_faults(&mut self, id: InstanceId, faults: &[Fault]) {
         if !faults.is_empty() && self.failures.get(&id).is_none_or(|known| **known != *faults) {
@@ -107,7 +107,7 @@ impl Causes {
                     before.iter().filter(|fault| !remaining.iter().any(|(other, _)| other == *fault));
                 join(recovered.map(|fault| describe_recovery(fault, &of.host)))
             }
-            Reason::Maintenance | Reason::MaintenanceHandover(..) | Reason::Switchover(_) => {
+            Reason::Maintenance | Reason::MaintenanceMove(..) | Reason::Switchover(_) => {
                 let service_failure = || of.takeover.and_then(describe_service_failure);
                 of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
             }

@@ -8,7 +8,7 @@ use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 
 use super::environment::Environment;
 use super::group::SyncGroups;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use super::resume::Resume;
 use crate::drain::{
     Departure, DrainCoordinator, DrainEffect, DrainKind, DrainProgress, DrainSettings, DrainTarget, Endpoint,
@@ -82,7 +82,7 @@ pub(super) fn leave(
 /// moves the whole group.
 pub(super) fn probed_instances(
     slot: Slot,
-    instances: &Instances,
+    instances: &InstanceTable,
     groups: &SyncGroups,
     cx: &Environment<'_>,
 ) -> Vec<InstanceId> {
@@ -98,7 +98,7 @@ pub(super) fn probed_instances(
 pub(super) fn resume(
     slot: Slot,
     previous: &Resume,
-    instances: &Instances,
+    instances: &InstanceTable,
     groups: &SyncGroups,
     drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
@@ -127,7 +127,7 @@ pub(super) fn resume(
 fn infer_progress(
     slot: Slot,
     previous: &Resume,
-    instances: &Instances,
+    instances: &InstanceTable,
     groups: &SyncGroups,
 ) -> DrainProgress {
     // Unless a command explains the drain, it may follow a failure.
@@ -321,7 +321,7 @@ fn watches_for_rivals(instance: &Instance) -> bool {
 pub(super) fn receive_signal(
     interface: IfIndex,
     signal: Signal,
-    instances: &Instances,
+    instances: &InstanceTable,
     drains: &mut DrainCoordinator,
     cx: &Environment<'_>,
     out: &mut Vec<DrainEffect>,

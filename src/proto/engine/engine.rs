@@ -16,7 +16,7 @@ use super::commands::{
     AdminOverride, Clock, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, TargetOutcome, Unmanaged,
 };
-use super::elections::Elections;
+use super::election_coordinator::ElectionCoordinator;
 use super::environment::Environment;
 use super::event::Event;
 use super::host::HostState;
@@ -58,7 +58,7 @@ pub struct Engine {
     index: Index,
     stage: Stage,
     reload: ReloadPlan,
-    elections: Elections,
+    elections: ElectionCoordinator,
     takeovers: Coordinator,
     operator: Operator,
     host: HostState,
@@ -84,7 +84,7 @@ impl Engine {
             index: Index::default(),
             stage: Stage::Gathering,
             reload: ReloadPlan::default(),
-            elections: Elections::default(),
+            elections: ElectionCoordinator::default(),
             takeovers: Coordinator::default(),
             operator: Operator::default(),
             host: HostState::new(),
@@ -386,7 +386,7 @@ impl Engine {
         }
         self.run_coordinator(now, out, |takeovers, cx| takeovers.announce_readiness(cx));
         self.operator.finish_service_commands(now, &self.takeovers);
-        self.with_elections(now, out, Elections::review_failures);
+        self.with_elections(now, out, ElectionCoordinator::review_failures);
         self.other_deadline = Instant::earliest(&[
             self.host.deadline(),
             self.tracking.deadline(),
@@ -404,7 +404,7 @@ impl Engine {
         if self.host.own_interfaces().deadline().is_some_and(|at| at <= now) {
             self.host.ensure_own_interfaces(now, out);
         }
-        self.with_elections(now, out, Elections::run_timers);
+        self.with_elections(now, out, ElectionCoordinator::run_timers);
         while let Some(affected) = self.tracking.run_next_quorum(now) {
             self.reassess_all(now, affected, out);
         }
@@ -417,8 +417,8 @@ impl Engine {
         // This follows the instance timers, so that a stalled master has noticed its stall and does not
         // announce.
         self.elections.send_paced_announcements(now, out);
-        self.with_elections(now, out, Elections::probe_for_leftover);
-        self.with_elections(now, out, Elections::run_drain_timers);
+        self.with_elections(now, out, ElectionCoordinator::probe_for_leftover);
+        self.with_elections(now, out, ElectionCoordinator::run_drain_timers);
         for _ in 0..CheckQueue::BATCH {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
@@ -436,7 +436,7 @@ impl Engine {
         &mut self,
         now: Instant,
         out: &mut Vec<Action>,
-        act: impl FnOnce(&mut Elections, &mut Environment<'_>) -> T,
+        act: impl FnOnce(&mut ElectionCoordinator, &mut Environment<'_>) -> T,
     ) -> T {
         let Self { elections, model, index, host, tracking, operator, takeovers, .. } = self;
         let mut cx = Environment { now, model, index, host, tracking, operator, takeovers, out };
@@ -590,7 +590,7 @@ impl Engine {
 
     fn stop(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
-        self.with_elections(now, out, Elections::begin_stop);
+        self.with_elections(now, out, ElectionCoordinator::begin_stop);
         self.run_coordinator(now, out, |takeovers, cx| takeovers.stop(cx));
         self.stage = Stage::HandingOver;
         self.finish_stop(out);
@@ -610,7 +610,7 @@ impl Engine {
                 self.with_elections(now, out, |all, cx| all.handle_claim(interface, &message, cx));
             }
             Event::Due => {
-                self.with_elections(now, out, Elections::continue_stop);
+                self.with_elections(now, out, ElectionCoordinator::continue_stop);
                 self.finish_stop(out);
             }
             Event::Drain(event) => {

@@ -13,7 +13,7 @@ use vrrpd_model::config::Transport;
 use vrrpd_model::units::{Instant, LogLimit, Vrid, WirePriority};
 
 use super::index::Index;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use crate::packet::vrrp::{peek, stated_interval};
 use crate::packet::{Datagram, format_addresses};
 use crate::vrrp::{Conflict, Instance, Slot};
@@ -69,7 +69,7 @@ impl ForeignRouters {
         vrid: Vrid,
         datagram: &Datagram<'_>,
         index: &Index,
-        instances: &Instances,
+        instances: &InstanceTable,
     ) -> Option<(Slot, IpAddr)> {
         if !self.may_inspect(now) {
             return None;
@@ -134,7 +134,7 @@ impl ForeignRouters {
 }
 
 /// Returns the instance among `slots` that has `vip` and an open receive socket.
-fn listening_instance(instances: &Instances, slots: &[Slot], vip: IpAddr) -> Option<Slot> {
+fn listening_instance(instances: &InstanceTable, slots: &[Slot], vip: IpAddr) -> Option<Slot> {
     let mut listening = slots.iter().copied().filter(|slot| instances.socket(*slot).is_some());
     listening.find(|slot| instances[*slot].settings().all_addresses().any(|own| own.prefix.address() == vip))
 }

@@ -11,7 +11,7 @@ use tracing::info;
 use vrrpd_model::config::{Model, NotifyScripts, SyncGroup};
 
 use super::action::Action;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use crate::vrrp::{
     self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, Slot, State, Subject,
 };
@@ -72,7 +72,7 @@ impl SyncGroups {
     /// if it keeps its name, or else one of its members.
     ///
     /// [`Self::record_health`] must follow for every member.
-    pub(super) fn configure(&mut self, model: &Model, instances: &mut Instances) {
+    pub(super) fn configure(&mut self, model: &Model, instances: &mut InstanceTable) {
         let mut before = HashMap::new();
         for group in self.groups.drain(..) {
             before.insert(group.name.clone(), group);
@@ -101,7 +101,7 @@ impl SyncGroups {
     }
 
     /// Records the group of each instance, and resets the health of all members.
-    fn record_membership(&mut self, instances: &mut Instances) {
+    fn record_membership(&mut self, instances: &mut InstanceTable) {
         let count = if self.groups.is_empty() { 0 } else { instances.len() };
         self.members = vec![Member::default(); count];
         for (index, group) in self.groups.iter().enumerate() {
@@ -166,7 +166,7 @@ impl SyncGroups {
 
     /// Whether the instance is in a group of which any member is MASTER.
     #[inline]
-    pub(super) fn has_master(&self, slot: Slot, instances: &Instances) -> bool {
+    pub(super) fn has_master(&self, slot: Slot, instances: &InstanceTable) -> bool {
         self.with_siblings(slot).iter().any(|slot| instances[*slot].is_master())
     }
 
@@ -220,7 +220,7 @@ impl SyncGroups {
 
     /// Emits a notification for the instance's sync group if all its members are in the same state, and that
     /// state has not been reported yet.
-    pub(super) fn notify(&mut self, slot: Slot, instances: &Instances, out: &mut Vec<Action>) {
+    pub(super) fn notify(&mut self, slot: Slot, instances: &InstanceTable, out: &mut Vec<Action>) {
         if let Some(group) = self.index_of(slot) {
             out.extend(self.groups[group].notify_change(instances));
         }
@@ -228,13 +228,13 @@ impl SyncGroups {
 
     /// Emits a notification for each sync group whose members have all reached a state that has not been
     /// reported yet.
-    pub(super) fn notify_all(&mut self, instances: &Instances, out: &mut Vec<Action>) {
+    pub(super) fn notify_all(&mut self, instances: &InstanceTable, out: &mut Vec<Action>) {
         out.extend(self.groups.iter_mut().filter_map(|group| group.notify_change(instances)));
     }
 
     /// Like [`Self::notify_all`], and repeats the state of the other groups on the notify FIFOs
     /// (`fifo_write_vrrp_states_on_reload`).
-    pub(super) fn notify_all_or_repeat(&mut self, instances: &Instances, out: &mut Vec<Action>) {
+    pub(super) fn notify_all_or_repeat(&mut self, instances: &InstanceTable, out: &mut Vec<Action>) {
         for group in &mut self.groups {
             if let Some(change) = group.notify_change(instances) {
                 out.push(change);
@@ -246,7 +246,7 @@ impl SyncGroups {
 
     /// Emits the initial notification of every sync group. Groups in BACKUP are notified before their
     /// members, so their actions are inserted into `out` at index `first`.
-    pub(super) fn notify_start(&mut self, first: usize, instances: &Instances, out: &mut Vec<Action>) {
+    pub(super) fn notify_start(&mut self, first: usize, instances: &InstanceTable, out: &mut Vec<Action>) {
         let backups =
             self.groups.iter_mut().filter(|group| group.common_state(instances) == Some(State::Backup));
         let early: Vec<Action> = backups.filter_map(|group| group.notify_change(instances)).collect();
@@ -297,7 +297,7 @@ impl Group {
         members: Vec<Slot>,
         previous: Option<Group>,
         former_names: &HashMap<InstanceId, &str>,
-        instances: &mut Instances,
+        instances: &mut InstanceTable,
     ) -> Self {
         let member_ids: Vec<_> = members.iter().map(|slot| instances.id(*slot)).collect();
         let id = match &previous {
@@ -321,7 +321,7 @@ impl Group {
         }
     }
 
-    fn notify_change(&mut self, instances: &Instances) -> Option<Action> {
+    fn notify_change(&mut self, instances: &InstanceTable) -> Option<Action> {
         if self.has_stopped {
             return None;
         }
@@ -339,7 +339,7 @@ impl Group {
         Some(self.notification(NoticeKind::Entered(state)))
     }
 
-    fn common_state(&self, instances: &Instances) -> Option<State> {
+    fn common_state(&self, instances: &InstanceTable) -> Option<State> {
         let mut states = self.members.iter().map(|slot| instances[*slot].election().script_state());
         let first = states.next()?;
         states.all(|state| state == first).then_some(first)

@@ -10,12 +10,12 @@ use crate::vrrp::{Hiccup, HiccupCause, InstanceId};
 const LIMIT: usize = 10;
 
 #[derive(Debug, Default)]
-pub(super) struct Hiccups {
+pub(super) struct HiccupLog {
     /// The oldest is first. An instance without any has no entry.
     recent: FxHashMap<InstanceId, VecDeque<Hiccup>>,
 }
 
-impl Hiccups {
+impl HiccupLog {
     /// Adds a hiccup. It replaces the last one if that began at the same time, because a pause can turn out longer.
     pub(super) fn record(&mut self, id: InstanceId, hiccup: Hiccup) {
         let recent = self.recent.entry(id).or_default();

@@ -60,9 +60,9 @@ impl Impairment {
 
 /// The impairments of all instances. A healthy instance has no entry.
 #[derive(Debug, Default)]
-pub(super) struct Impairments(FxHashMap<InstanceId, Vec<Impairment>>);
+pub(super) struct ImpairmentTable(FxHashMap<InstanceId, Vec<Impairment>>);
 
-impl Impairments {
+impl ImpairmentTable {
     /// Replaces the impairments of an instance. Those that it already had keep their start time. `is_initial` is set
     /// when the instance is being started or reconfigured.
     pub(super) fn record(

@@ -28,7 +28,7 @@ const LISTEN_RETRY: Duration = Duration::from_secs(1);
 
 /// All VRRP instances in configuration order, with their timers and receive sockets.
 #[derive(Debug, Default)]
-pub(super) struct Instances {
+pub(super) struct InstanceTable {
     list: Vec<Entry>,
     timers: Schedule,
     /// The number of instances that use each open receive socket.
@@ -141,7 +141,7 @@ impl Entry {
     }
 }
 
-impl Instances {
+impl InstanceTable {
     pub(super) fn len(&self) -> usize {
         self.list.len()
     }
@@ -493,7 +493,7 @@ impl Instances {
     }
 }
 
-impl ops::Index<Slot> for Instances {
+impl ops::Index<Slot> for InstanceTable {
     type Output = Instance;
 
     #[inline]
@@ -502,8 +502,8 @@ impl ops::Index<Slot> for Instances {
     }
 }
 
-/// Mutable access to an instance by slot. Call [`Instances::reschedule`] afterwards if its deadline may have changed.
-impl ops::IndexMut<Slot> for Instances {
+/// Mutable access to an instance by slot. Call [`InstanceTable::reschedule`] afterwards if its deadline may have changed.
+impl ops::IndexMut<Slot> for InstanceTable {
     #[inline]
     fn index_mut(&mut self, slot: Slot) -> &mut Instance {
         &mut self.list[slot].instance

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use vrrpd_model::units::Instant;
 
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use crate::vrrp::{InstanceId, Slot};
 
 /// Time from the takeover to the first probe. A master that is still running has shown itself by then.
@@ -32,7 +32,7 @@ impl LeftoverSearch {
     }
 
     /// Starts the search for the VIPs of `members`, which have just taken over from a silent master.
-    pub(super) fn begin(&mut self, now: Instant, members: &[Slot], instances: &mut Instances) {
+    pub(super) fn begin(&mut self, now: Instant, members: &[Slot], instances: &mut InstanceTable) {
         for member in members {
             instances[*member].begin_leftover_search();
             self.searching.insert(instances.id(*member));
@@ -48,7 +48,7 @@ impl LeftoverSearch {
     }
 
     /// Returns the instance that sends the next probe, if one is due. The instances take turns.
-    pub(super) fn take_turn(&mut self, now: Instant, instances: &Instances) -> Option<Slot> {
+    pub(super) fn take_turn(&mut self, now: Instant, instances: &InstanceTable) -> Option<Slot> {
         if self.next_turn? > now {
             return None;
         }

@@ -11,7 +11,7 @@ mod check_queue;
 mod claims;
 mod commands;
 mod drain_transitions;
-mod elections;
+mod election_coordinator;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod environment;
@@ -37,6 +37,7 @@ mod removals;
 mod resignations;
 mod resume;
 mod schedule;
+mod shutdown;
 mod snapshot;
 mod statics;
 mod takeover_status;
@@ -56,7 +57,7 @@ pub use commands::{
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
 pub use instance_ref::InstanceRef;
-pub use problems::{DefaultRoute, DefaultRoutes, blocked_vips, stray_vips};
+pub use problems::{DefaultRoute, DefaultRouteMemory, blocked_vips, stray_vips};
 pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 
-use super::commands::{AdminStates, Clock, CommandView, Commands, OperatorReply, ServiceCommands};
+use super::commands::{AdminStateTable, Clock, CommandView, Commands, OperatorReply, ServiceCommands};
 use super::group::SyncGroups;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use crate::takeover::coordinator::{Coordinator, InstanceView};
 use crate::vrrp::{AdminState, Instance, InstanceId, Slot};
 
@@ -15,7 +15,7 @@ use crate::vrrp::{AdminState, Instance, InstanceId, Slot};
 #[derive(Debug, Default)]
 pub(super) struct Operator {
     commands: Commands,
-    admin: AdminStates,
+    admin: AdminStateTable,
     services: ServiceCommands,
 }
 
@@ -28,11 +28,11 @@ impl Operator {
         &mut self.commands
     }
 
-    pub(super) fn admin(&self) -> &AdminStates {
+    pub(super) fn admin(&self) -> &AdminStateTable {
         &self.admin
     }
 
-    pub(super) fn admin_mut(&mut self) -> &mut AdminStates {
+    pub(super) fn admin_mut(&mut self) -> &mut AdminStateTable {
         &mut self.admin
     }
 
@@ -73,7 +73,7 @@ impl Operator {
     pub(super) fn commands_and_view<'a>(
         &'a mut self,
         model: &'a Model,
-        instances: &'a Instances,
+        instances: &'a InstanceTable,
         groups: &'a SyncGroups,
         takeovers: &'a Coordinator,
     ) -> (&'a mut Commands, CommandView<'a>) {
@@ -83,13 +83,13 @@ impl Operator {
 
 /// The instances and the commands that move them, as the coordinator of the `vrrp_takeover` blocks sees them.
 pub(super) struct TakeoverView<'a> {
-    instances: &'a Instances,
+    instances: &'a InstanceTable,
     operator: &'a Operator,
     unix_time: Duration,
 }
 
 impl<'a> TakeoverView<'a> {
-    pub(super) fn new(instances: &'a Instances, operator: &'a Operator, unix_time: Duration) -> Self {
+    pub(super) fn new(instances: &'a InstanceTable, operator: &'a Operator, unix_time: Duration) -> Self {
         Self { instances, operator, unix_time }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use vrrpd_model::config::{Model, OwnInterface};
 
-use super::instances::{Instances, PendingChange, Removed};
+use super::instances::{InstanceTable, PendingChange, Removed};
 use crate::vrrp::Slot;
 
 /// One step of a reload. The slots are those of the new configuration.
@@ -40,7 +40,7 @@ impl ReloadPlan {
 
     pub(super) fn new(
         model: &Model,
-        instances: &Instances,
+        instances: &InstanceTable,
         removed: Vec<Removed>,
         removed_interfaces: Vec<Arc<OwnInterface>>,
     ) -> Self {

@@ -19,7 +19,7 @@ use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Pending;
 use crate::track::{ClientProbeStatus, Interfaces, Quorum, ScriptMonitor};
-use crate::vrrp::{AdminState, Adverts, Conflict, Counters, Fault, Hiccup, Instance, Reason, State};
+use crate::vrrp::{AdminState, AdvertStatus, Conflict, Counters, Fault, Hiccup, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
@@ -114,7 +114,7 @@ pub struct InstanceStatus {
     /// Whether the kernel has rejected a VIP that has no `no_track`. Set by the engine's caller, which adds the VIPs.
     pub lacks_vip: bool,
     /// See [`Instance::adverts`]. Set by the engine's caller, which has the current time.
-    pub adverts: Adverts,
+    pub adverts: AdvertStatus,
     /// See [`EngineView::group_master`](super::EngineView::group_master). Set by the engine's caller, like `adverts`.
     pub group_master: Option<IpAddr>,
     /// The state of the instance's `client_probe`. Set by the engine's caller, because no election reads it.
@@ -176,7 +176,7 @@ impl InstanceStatus {
             is_notifying: false,
             notified_at: Some(since),
             lacks_vip: false,
-            adverts: Adverts::Unknown,
+            adverts: AdvertStatus::Unknown,
             group_master: None,
             client_probe: None,
             drain: None,

@@ -4,7 +4,7 @@ use vrrpd_model::units::{Family, IfIndex, Vrid};
 
 use super::action::ListenTo;
 use super::index::Index;
-use super::instances::{Instances, Recipient};
+use super::instances::{InstanceTable, Recipient};
 use crate::packet::Datagram;
 use crate::packet::vrrp::vrid;
 use crate::track::Interfaces;
@@ -21,7 +21,7 @@ pub struct Tap {
 }
 
 /// Returns the adverts to capture for the instance in `slot`; `None` unless it is MASTER.
-pub(super) fn of(slot: Slot, instances: &Instances, interfaces: &Interfaces) -> Option<Tap> {
+pub(super) fn of(slot: Slot, instances: &InstanceTable, interfaces: &Interfaces) -> Option<Tap> {
     let listen = instances.socket(slot).filter(|_| instances[slot].is_master())?;
     let settings = instances[slot].settings();
     // Without `interface` the socket may be bound to a VRF, which receives packets only after they have been routed.
@@ -37,7 +37,7 @@ pub(super) fn of(slot: Slot, instances: &Instances, interfaces: &Interfaces) -> 
 pub(super) fn recipient(
     interface: IfIndex,
     datagram: &Datagram<'_>,
-    instances: &Instances,
+    instances: &InstanceTable,
     index: &Index,
     interfaces: &Interfaces,
 ) -> Option<Slot> {

@@ -32,7 +32,7 @@ pub(super) struct Track<T> {
 
 /// The scripts, files and processes that one instance tracks.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tracks {
+pub(super) struct TrackedObjects {
     pub(super) scripts: Box<[Track<usize>]>,
     pub(super) files: Box<[Track<Arc<str>>]>,
     pub(super) processes: Box<[Track<usize>]>,
@@ -42,7 +42,7 @@ pub(super) struct Tracks {
 #[derive(Debug, Default)]
 pub(super) struct Tracking {
     /// The objects that each instance tracks, in configuration order.
-    tracks: Vec<Tracks>,
+    tracks: Vec<TrackedObjects>,
     trackers: Trackers,
     /// The `vrrp_script` blocks in configuration order.
     checks: Vec<(ScriptId, ScriptMonitor)>,
@@ -141,7 +141,7 @@ impl Tracking {
     }
 
     /// Returns what the instance in `slot` tracks.
-    pub(super) fn tracks(&self, slot: Slot) -> &Tracks {
+    pub(super) fn tracks(&self, slot: Slot) -> &TrackedObjects {
         &self.tracks[slot]
     }
 
@@ -435,7 +435,7 @@ fn end_check(id: ScriptId, check: &mut ScriptMonitor, out: &mut Vec<Action>) {
 }
 
 impl Trackers {
-    fn new(model: &Model, tracks: &[Tracks]) -> Self {
+    fn new(model: &Model, tracks: &[TrackedObjects]) -> Self {
         let mut trackers = Self {
             by_check: vec![Vec::new(); model.scripts.len()],
             by_quorum: vec![Vec::new(); model.track_processes.len()],
@@ -461,7 +461,7 @@ impl Trackers {
 
 /// Resolves the names of the objects that each instance tracks. If several scripts share a name, the first is
 /// used.
-fn resolve_tracks(model: &Model) -> Vec<Tracks> {
+fn resolve_tracks(model: &Model) -> Vec<TrackedObjects> {
     let keys = TrackKeys::new(model);
     model.instances.iter().map(|settings| keys.resolve(settings)).collect()
 }
@@ -490,7 +490,7 @@ impl<'a> TrackKeys<'a> {
     }
 
     /// Resolves the names of the objects that an instance tracks. Unknown names are skipped.
-    fn resolve(&self, settings: &VrrpInstance) -> Tracks {
+    fn resolve(&self, settings: &VrrpInstance) -> TrackedObjects {
         let scripts = settings
             .track_scripts
             .iter()
@@ -504,7 +504,7 @@ impl<'a> TrackKeys<'a> {
             .iter()
             .filter_map(|process| track(&self.processes, &process.name, process.weight, process.reverse));
 
-        Tracks { scripts: scripts.collect(), files: files.collect(), processes: processes.collect() }
+        TrackedObjects { scripts: scripts.collect(), files: files.collect(), processes: processes.collect() }
     }
 }
 

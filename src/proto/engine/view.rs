@@ -12,11 +12,11 @@ use super::assess::{Contribution, contributions};
 use super::assessor::Assessor;
 use super::claims;
 use super::group::SyncGroups;
-use super::hiccups::Hiccups;
+use super::hiccups::HiccupLog;
 use super::host::HostState;
-use super::impairments::Impairments;
+use super::impairments::ImpairmentTable;
 use super::index::Index;
-use super::instances::Instances;
+use super::instances::InstanceTable;
 use super::operator::{Operator, TakeoverView};
 use super::resume::Resume;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
@@ -28,7 +28,8 @@ use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, Takeo
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, ScriptMonitor};
 use crate::vrrp::{
-    Adverts, Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, Slot, State,
+    AdvertStatus, Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, Slot,
+    State,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,11 +50,11 @@ pub struct EngineView<'a> {
     pub(super) stage: Stage,
     pub(super) host: &'a HostState,
     pub(super) tracking: &'a Tracking,
-    pub(super) instances: &'a Instances,
+    pub(super) instances: &'a InstanceTable,
     pub(super) groups: &'a SyncGroups,
-    pub(super) impairments: &'a Impairments,
+    pub(super) impairments: &'a ImpairmentTable,
     pub(super) drains: &'a DrainCoordinator,
-    pub(super) hiccups: &'a Hiccups,
+    pub(super) hiccups: &'a HiccupLog,
     pub(super) operator: &'a Operator,
     pub(super) takeovers: &'a Coordinator,
     pub(super) unix_at_zero: Duration,
@@ -69,12 +70,12 @@ impl<'a> EngineView<'a> {
     /// follows.
     pub fn group_master(self, now: Instant, position: usize) -> Option<IpAddr> {
         let slot = Slot::new(position);
-        if self.instances[slot].adverts(now) != Adverts::Absent {
+        if self.instances[slot].adverts(now) != AdvertStatus::Absent {
             return None;
         }
         self.groups.with_siblings(slot).iter().find_map(|member| match self.instances[*member].adverts(now) {
-            Adverts::From(master, _) => Some(master),
-            Adverts::Absent | Adverts::Unknown => None,
+            AdvertStatus::From(master, _) => Some(master),
+            AdvertStatus::Absent | AdvertStatus::Unknown => None,
         })
     }
 

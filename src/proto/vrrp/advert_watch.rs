@@ -11,7 +11,7 @@ use crate::packet::ReceivedAdvert;
 
 /// Whether another router is advertising as MASTER.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Adverts {
+pub enum AdvertStatus {
     /// The source address and priority of the master.
     From(IpAddr, Priority),
     /// None has arrived for a master down interval, or this node has won the election.
@@ -33,11 +33,11 @@ impl AdvertWatch {
         Self { sender, until }
     }
 
-    pub(super) fn at(self, now: Instant) -> Adverts {
+    pub(super) fn at(self, now: Instant) -> AdvertStatus {
         match self.sender {
-            _ if now >= self.until => Adverts::Absent,
-            Some(Peer { address, priority }) => Adverts::From(address, priority),
-            None => Adverts::Unknown,
+            _ if now >= self.until => AdvertStatus::Absent,
+            Some(Peer { address, priority }) => AdvertStatus::From(address, priority),
+            None => AdvertStatus::Unknown,
         }
     }
 }

@@ -6,7 +6,7 @@ use tracing::info;
 use vrrpd_model::config::{Preemption, VrrpInstance};
 use vrrpd_model::units::{Instant, Priority};
 
-use super::advert_watch::{AdvertWatch, Adverts, WatchRules};
+use super::advert_watch::{AdvertStatus, AdvertWatch, WatchRules};
 use super::backup_timer::BackupTimer;
 use super::conditions::InstanceConditions;
 use super::known_master::KnownMaster;
@@ -15,7 +15,7 @@ use super::predecessor::Predecessor;
 use super::state::{AdminState, Peer};
 use super::switchover_role::SwitchoverRole;
 use super::takeover_cause::TakeoverCause;
-use super::wait::{Prerequisite, Wait, Waits};
+use super::wait::{Prerequisite, Wait, WaitTimes};
 
 /// How long before its takeover a backup with `drain_connections` asks its silent master whether that drains.
 const INQUIRY_LEAD: Duration = Duration::from_millis(100);
@@ -59,7 +59,7 @@ impl<'a> Backup<'a> {
     }
 
     #[inline]
-    pub(super) fn waits(self) -> Waits<'a> {
+    pub(super) fn waits(self) -> WaitTimes<'a> {
         let prerequisite = if self.lease != LeaseStatus::Unneeded {
             Prerequisite::Lease
         } else if self.is_withheld {
@@ -67,7 +67,7 @@ impl<'a> Backup<'a> {
         } else {
             Prerequisite::None
         };
-        Waits::new(self.settings, self.conditions.priority, self.master.interval(), prerequisite)
+        WaitTimes::new(self.settings, self.conditions.priority, self.master.interval(), prerequisite)
     }
 
     /// Returns when the next timer expires.
@@ -169,8 +169,8 @@ impl<'a> Backup<'a> {
     }
 
     /// Returns what the adverts so far show about the master.
-    pub(super) fn adverts(self, now: Instant, rules: WatchRules<'_>) -> Adverts {
-        let Some(timer) = self.timer else { return Adverts::Unknown };
+    pub(super) fn adverts(self, now: Instant, rules: WatchRules<'_>) -> AdvertStatus {
+        let Some(timer) = self.timer else { return AdvertStatus::Unknown };
         match timer.lower_master_until() {
             Some(until) if now < until => AdvertWatch::new(timer.lower_master(), until).at(now),
             _ => rules.watch(self.active_master(), timer.silent_since(), self.master.interval()).at(now),

@@ -7,7 +7,7 @@ use vrrpd_model::config::Preemption;
 use vrrpd_model::units::{AdvertInterval, Instant};
 
 use super::state::Peer;
-use super::wait::{Wait, Waits};
+use super::wait::{Wait, WaitTimes};
 
 /// The timer of an instance in BACKUP, and what has arrived since it was started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,7 +134,7 @@ impl BackupTimer {
         &mut self,
         now: Instant,
         late: Duration,
-        waits: Waits<'_>,
+        waits: WaitTimes<'_>,
         awaits_lease: bool,
     ) -> bool {
         let interval = waits.master_interval();
@@ -174,12 +174,12 @@ impl BackupTimer {
     }
 
     #[inline]
-    pub(super) fn expiry(&self, waits: Waits<'_>) -> Instant {
+    pub(super) fn expiry(&self, waits: WaitTimes<'_>) -> Instant {
         self.since + waits.of(self.wait)
     }
 
     /// Returns when the backup declares the master down, or the lower-priority master whose lease it is waiting for.
-    pub(super) fn master_expiry(&self, waits: Waits<'_>, awaits_lease: bool) -> Option<Instant> {
+    pub(super) fn master_expiry(&self, waits: WaitTimes<'_>, awaits_lease: bool) -> Option<Instant> {
         if self.is_preempting_lease(awaits_lease) {
             self.lower_master_until
         } else {

@@ -63,13 +63,13 @@ impl BriefTakeover {
 
 /// The other masters that an instance has seen since its own scripts last ran.
 #[derive(Debug, Default)]
-pub(super) struct BriefTakeovers {
+pub(super) struct BriefTakeoverWatch {
     last: Option<Box<BriefTakeover>>,
     /// A master that is seen before this time has run its scripts before this node did.
     covered_until: Instant,
 }
 
-impl BriefTakeovers {
+impl BriefTakeoverWatch {
     pub(super) fn last(&self) -> Option<&BriefTakeover> {
         self.last.as_deref()
     }

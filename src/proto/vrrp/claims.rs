@@ -16,7 +16,7 @@ use super::announce_limit::AnnounceLimit;
 use super::claim_state::ClaimState;
 use super::conflict::{Claimant, Conflict};
 use super::conflict_monitor::ConflictMonitor;
-use super::conflicts::{Conflicts, Timing};
+use super::conflicts::{ConflictSet, Timing};
 use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::sighting::{AddressProbe, Evidence, Sighting};
@@ -32,7 +32,7 @@ const LEFTOVER_PROBES_PER_VIP: usize = 2;
 
 /// A master's probes, and its announcements after the claims of other hosts.
 #[derive(Debug, Default)]
-pub(super) struct Claims {
+pub(super) struct ClaimHandler {
     state: ClaimState,
     /// Rate limit for announcing the VIPs after another master has released them.
     release_answers: AnnounceLimit,
@@ -68,7 +68,7 @@ impl SporadicClaims {
 }
 
 /// Received messages.
-impl Claims {
+impl ClaimHandler {
     /// Handles a message about a VIP that has arrived on `interface`.
     pub(super) fn receive(
         &mut self,
@@ -255,7 +255,7 @@ impl Claims {
     }
 
     /// Returns the time by which another host that still has a VIP will have shown that again, by ARP or by an advert.
-    fn other_holder_expected_by(&self, conflicts: &Conflicts) -> Option<Instant> {
+    fn other_holder_expected_by(&self, conflicts: &ConflictSet) -> Option<Instant> {
         conflicts.other_holder_expected_by().max(self.state.suspicion().map(Suspicion::next_sign_by))
     }
 
@@ -270,7 +270,7 @@ impl Claims {
 }
 
 /// The search for VIPs that a silent master has left behind. A reply to its probes is handled like any other claim.
-impl Claims {
+impl ClaimHandler {
     pub(super) fn begin_leftover_search(&mut self) {
         self.leftover_probes_sent = Some(0);
     }
@@ -317,7 +317,7 @@ impl Claims {
 }
 
 /// Timers, and events of the instance.
-impl Claims {
+impl ClaimHandler {
     /// Returns when to call [`Self::probe_if_due`].
     #[inline]
     pub(super) fn probe_deadline(&self) -> Option<Instant> {
@@ -325,7 +325,7 @@ impl Claims {
     }
 
     /// Ends an expired suspicion, or sends its next probe.
-    pub(super) fn probe_if_due(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
+    pub(super) fn probe_if_due(&mut self, conflicts: &ConflictSet, cx: &mut Context<'_>) {
         let Some(suspicion) = self.state.suspicion_mut() else { return };
         if suspicion.expires_at() <= cx.now {
             return self.state.end_suspicion();
@@ -352,7 +352,7 @@ impl Claims {
     }
 
     /// Announces the VIPs if a claim has expired, or if the rate limit has postponed an answer until now.
-    pub(super) fn announce_if_due(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
+    pub(super) fn announce_if_due(&mut self, conflicts: &ConflictSet, cx: &mut Context<'_>) {
         if self.is_claimed()
             && let Some(until) = self.other_holder_expected_by(conflicts)
         {

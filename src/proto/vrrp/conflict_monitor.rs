@@ -10,7 +10,7 @@ use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 use super::action::NoticeKind;
 use super::advert_codec::{AdvertCodec, ignores_adverts};
 use super::conflict::{Conflict, Difference};
-use super::conflicts::{Confirmation, Conflicts, Timing};
+use super::conflicts::{Confirmation, ConflictSet, Timing};
 use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
@@ -21,7 +21,7 @@ use crate::packet::{Datagram, DecodeError, Freshness, HeaderError, Listing};
 /// The conflicts of one instance with other hosts.
 #[derive(Debug, Default)]
 pub(super) struct ConflictMonitor {
-    conflicts: Conflicts,
+    conflicts: ConflictSet,
     /// One of the instance's VIPs from the latest advert that had a different list.
     shared_vip: Option<IpAddr>,
     /// The instance's advertised VIPs that the last valid advert has left out.
@@ -32,7 +32,7 @@ pub(super) struct ConflictMonitor {
 
 impl ConflictMonitor {
     #[inline]
-    pub(super) fn conflicts(&self) -> &Conflicts {
+    pub(super) fn conflicts(&self) -> &ConflictSet {
         &self.conflicts
     }
 

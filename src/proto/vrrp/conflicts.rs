@@ -125,11 +125,11 @@ pub(super) enum Confirmation {
 /// The conflicts of one instance. At most one of each kind is kept, because a sender can forge any number of
 /// addresses.
 #[derive(Debug, Default)]
-pub(super) struct Conflicts {
+pub(super) struct ConflictSet {
     entries: Vec<Entry>,
 }
 
-impl Conflicts {
+impl ConflictSet {
     /// Records a conflicting packet.
     pub(super) fn record(&mut self, now: Instant, what: Conflict, timing: Timing) -> Confirmation {
         let entry = self.entry(now, what, timing);
@@ -248,7 +248,7 @@ mod tests {
 
     /// Returns the times at which a conflict is confirmed, given adverts at `times` that state the interval `senders`.
     fn confirmed_at(senders: Duration, times: impl IntoIterator<Item = u64>) -> Vec<u64> {
-        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, senders));
+        let (mut conflicts, timing) = (ConflictSet::default(), Timing::of_adverts(SECOND, senders));
         let confirms =
             |time: &u64| matches!(conflicts.record(at(*time), second_master(), timing), Confirmation::New(_));
         times.into_iter().filter(confirms).collect()
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn timeout_of_a_conflict_exceeds_the_senders_interval() {
         for (interval, timeout) in [(1, 5), (60, 61)] {
-            let mut conflicts = Conflicts::default();
+            let mut conflicts = ConflictSet::default();
             let timing = Timing::of_adverts(SECOND * interval, SECOND * interval);
             let advert = |number: u32| Instant::ZERO + SECOND * interval * number;
             for number in 0..=3 {
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn a_conflict_follows_a_new_sender_once_its_peer_is_silent_but_ends_with_the_first() {
-        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, SECOND));
+        let (mut conflicts, timing) = (ConflictSet::default(), Timing::of_adverts(SECOND, SECOND));
         let third_master = Conflict::SecondMaster(IpAddr::from([10, 0, 0, 3]), Priority::DEFAULT);
         for second in 0..20 {
             if second <= 10 {
@@ -299,7 +299,7 @@ mod tests {
 
     #[test]
     fn a_replayed_sequence_number_is_not_accepted() {
-        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, SECOND));
+        let (mut conflicts, timing) = (ConflictSet::default(), Timing::of_adverts(SECOND, SECOND));
         let accepted =
             [7, 7, 6, 8].map(|number| conflicts.accept_sequence(at(0), second_master(), timing, number));
         assert_eq!(accepted, [true, false, false, true]);

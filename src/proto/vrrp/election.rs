@@ -10,7 +10,7 @@ use vrrpd_model::config::{InitialState, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Priority, WirePriority};
 
 use super::advert_timer::AdvertTimer;
-use super::advert_watch::{AdvertWatch, Adverts, WatchRules};
+use super::advert_watch::{AdvertStatus, AdvertWatch, WatchRules};
 use super::backup::{Backup, Response};
 use super::backup_timer::BackupTimer;
 use super::conditions::{InstanceConditions, Path, ReleasePath};
@@ -20,7 +20,7 @@ use super::handover::{ADVERTS_PER_RESIGNATION, Handover, Successor};
 use super::known_master::KnownMaster;
 use super::leave::{Farewell, LeaveCause, Left, NextState, Winner};
 use super::log_limiter::PacketMessage;
-use super::other_masters::{OtherMaster, OtherMasters};
+use super::other_masters::{OtherMaster, OtherMasterTable};
 use super::phase::{LeaseStatus, Phase};
 use super::reason::Reason;
 use super::stall_detector::{Pause, StallDetector, listening_time};
@@ -33,7 +33,7 @@ use super::wait::Wait;
 use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Performs the effects of an election immediately, so that each sees the state in which it was requested.
-pub trait Effects {
+pub trait EffectSink {
     fn apply(&mut self, election: &Election, effect: Effect<'_>);
 
     /// Returns whether the rate limit admits a log message about a received advert.
@@ -69,7 +69,7 @@ pub struct Election {
     /// Whether the VIPs are withheld even in MASTER, because services must start first.
     is_withheld: bool,
     /// Empty unless the instance has services.
-    other_masters: OtherMasters,
+    other_masters: OtherMasterTable,
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
@@ -92,7 +92,7 @@ impl Election {
             has_run: false,
             grouped: false,
             is_withheld: false,
-            other_masters: OtherMasters::default(),
+            other_masters: OtherMasterTable::default(),
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
             after_stop: None,
@@ -111,7 +111,7 @@ impl Election {
     }
 
     /// Runs the timers that have expired. Calling it before the deadline does nothing.
-    pub(super) fn due(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn due(&mut self, now: Instant, out: &mut dyn EffectSink) {
         match self.phase {
             Phase::Init | Phase::Fault(_) => {}
             Phase::Backup(mut timer) if self.backup().preempted_master().is_some() => {
@@ -141,7 +141,7 @@ impl Election {
         now: Instant,
         datagram: &Datagram<'_>,
         advert: &ReceivedAdvert<'_>,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) -> bool {
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
@@ -167,7 +167,7 @@ impl Election {
     }
 
     /// The Shutdown event. A master sends priority 0 first (§6.4.3), unless it has already begun a handover.
-    pub(super) fn shut_down(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn shut_down(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if let Some(handover) = self.handover() {
             if !handover.is_overlapping() {
                 warn!(instance = %self.name, "no other node has taken over yet; removing the VIPs");
@@ -197,7 +197,7 @@ impl Election {
 impl Election {
     /// Leaves INIT (RFC 9568 §6.4.1). An address owner becomes MASTER at once, unless it has `state BACKUP`
     /// or had yielded before a restart of the VRRP process. All other instances enter BACKUP.
-    fn leave_init(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn leave_init(&mut self, now: Instant, out: &mut dyn EffectSink) {
         let is_owner = self.settings.priority.is_owner();
         let is_ordinary = self.conditions.admin_state == AdminState::Ordinary && self.may_claim();
         let starts_as_master = is_owner && is_ordinary && self.settings.initial_state == InitialState::Master;
@@ -216,7 +216,7 @@ impl Election {
 
 /// Backup (§6.4.2).
 impl Election {
-    fn enter_backup(&mut self, now: Instant, wait: Wait, transition: Transition, out: &mut dyn Effects) {
+    fn enter_backup(&mut self, now: Instant, wait: Wait, transition: Transition, out: &mut dyn EffectSink) {
         self.last_transition = transition;
         let is_initial = self.phase == Phase::Init;
         self.phase = Phase::Backup(BackupTimer::start(now.max(self.quiet_until), wait));
@@ -246,7 +246,7 @@ impl Election {
         now: Instant,
         datagram: &Datagram<'_>,
         advert: &ReceivedAdvert<'_>,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) -> bool {
         let Phase::Backup(mut timer) = self.phase else { return false };
         let from = datagram.source;
@@ -275,7 +275,7 @@ impl Election {
         interval: AdvertInterval,
         arrived: Instant,
         preempt_at: Option<Instant>,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         let Peer { address: from, priority } = peer;
         if self.master.current().is_none_or(|master| master.address != from) {
@@ -295,7 +295,7 @@ impl Election {
         peer: Peer,
         interval: AdvertInterval,
         arrived: Instant,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         let (timeout, awaits_lease) =
             (self.backup().waits().master_down(interval), self.backup().waits_for_lease());
@@ -321,7 +321,7 @@ impl Election {
     }
 
     /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
-    pub fn claim(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub fn claim(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if self.may_claim() && matches!(self.phase, Phase::Backup(_)) {
             debug!(instance = %self.name, "Receive advertisement timeout");
             self.become_master(now, out);
@@ -335,7 +335,7 @@ impl Election {
 
     /// Enters MASTER (RFC 9568 §6.4.2). The advert is sent first, so that peers receive it before any slow
     /// action runs.
-    fn become_master(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn become_master(&mut self, now: Instant, out: &mut dyn EffectSink) {
         self.master.use_own_interval(self.settings.advert_interval);
         let cause = self.backup().takeover_cause(now);
         let why = cause.as_ref().map_or("address owner".to_owned(), ToString::to_string);
@@ -371,7 +371,7 @@ impl Election {
         self.phase = Phase::Master(AdvertTimer::start(last_advert, interval, preempted));
     }
 
-    fn advertise_if_due(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn advertise_if_due(&mut self, now: Instant, out: &mut dyn EffectSink) {
         let Phase::Master(timer) = self.phase else { return };
         if now < timer.deadline() {
             return;
@@ -390,7 +390,7 @@ impl Election {
     }
 
     /// Ends a master's silence. Another node may have attracted the clients meanwhile, so the VIPs are announced.
-    fn resume_advertising(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn resume_advertising(&mut self, now: Instant, out: &mut dyn EffectSink) {
         self.enter_master_phase(now, None);
         out.apply(self, Effect::MasterChanged);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
@@ -420,25 +420,25 @@ impl Election {
     }
 
     /// Sends an advert now, and restarts the advert timer.
-    pub(super) fn advertise(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn advertise(&mut self, now: Instant, out: &mut dyn EffectSink) {
         self.advertise_until(now, now + self.settings.advert_interval.duration(), out);
     }
 
     /// Sends an advert now, and schedules the next one for `next`.
-    fn advertise_until(&mut self, now: Instant, next: Instant, out: &mut dyn Effects) {
+    fn advertise_until(&mut self, now: Instant, next: Instant, out: &mut dyn EffectSink) {
         self.record_advert(now, next);
         self.send(now, WirePriority::Is(self.conditions.priority), out);
     }
 
     /// Sends one advert, except during `vrrp_startup_delay`.
-    pub(super) fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn Effects) {
+    pub(super) fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn EffectSink) {
         if !self.is_quiet(now) {
             out.apply(self, Effect::SendAdvert(priority));
         }
     }
 
     /// Sends priority 0, except during `vrrp_startup_delay`. Returns whether it has.
-    pub(super) fn send_resignation(&self, now: Instant, out: &mut dyn Effects) -> bool {
+    pub(super) fn send_resignation(&self, now: Instant, out: &mut dyn EffectSink) -> bool {
         if self.is_quiet(now) {
             return false;
         }
@@ -446,7 +446,7 @@ impl Election {
         true
     }
 
-    fn send_priority_zero(&self, out: &mut dyn Effects) {
+    fn send_priority_zero(&self, out: &mut dyn EffectSink) {
         let count = if self.settings.fast_handover { ADVERTS_PER_RESIGNATION } else { 1 };
         for _ in 0..count {
             out.apply(self, Effect::SendAdvert(WirePriority::Release));
@@ -462,7 +462,7 @@ impl Election {
         now: Instant,
         from: IpAddr,
         advert: &ReceivedAdvert<'_>,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         let WirePriority::Is(priority) = advert.priority else {
             self.answer_release(now, from, out);
@@ -508,7 +508,7 @@ impl Election {
     }
 
     /// Answers a priority 0 advert that a master has received.
-    fn answer_release(&mut self, now: Instant, from: IpAddr, out: &mut dyn Effects) {
+    fn answer_release(&mut self, now: Instant, from: IpAddr, out: &mut dyn EffectSink) {
         debug!(instance = %self.name, %from, "Master received priority 0 message");
         if self.take_answer_slot(now, release_answer_gap(self.settings.advert_interval), true) {
             self.advertise(now, out);
@@ -522,7 +522,7 @@ impl Election {
     }
 
     /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
-    fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
+    fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn EffectSink) {
         self.send_parting_advert(now, Some(peer), out);
         if self.settings.fast_handover {
             let handover = Handover::preemption(&self.settings, now, Some(Successor { peer, interval }));
@@ -536,7 +536,7 @@ impl Election {
     }
 
     /// Leaves MASTER for a router that has advertised as MASTER.
-    fn yield_to(&mut self, now: Instant, master: Winner, out: &mut dyn Effects) {
+    fn yield_to(&mut self, now: Instant, master: Winner, out: &mut dyn EffectSink) {
         let was_offered = self.handover().is_some_and(Handover::is_offer);
         let cause = if was_offered || self.conditions.admin_state == AdminState::Yielding {
             LeaveCause::Succeeded(master)
@@ -555,7 +555,7 @@ impl Election {
         now: Instant,
         peer: Peer,
         interval: AdvertInterval,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         if self.conditions.awaited_master.is_some_and(|awaited| !awaited.is_overdue) {
             // A master that is stopping its services is no split brain, and this node has no VIPs to announce.
@@ -579,7 +579,7 @@ impl Election {
     }
 
     /// Makes a master send an advert for another master, unless it has just done so.
-    pub fn answer_with_advert(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub fn answer_with_advert(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if self.is_advertising() && self.take_answer_slot(now, ANSWER_GAP, true) {
             self.advertise(now, out);
         }
@@ -591,7 +591,7 @@ impl Election {
     }
 
     /// Gives up the VIPs and leaves MASTER. [`Self::left`] then tells how. It does nothing in another state.
-    pub(crate) fn leave(&mut self, now: Instant, cause: LeaveCause, out: &mut dyn Effects) {
+    pub(crate) fn leave(&mut self, now: Instant, cause: LeaveCause, out: &mut dyn EffectSink) {
         if !self.is_master() {
             return;
         }
@@ -625,13 +625,13 @@ impl Election {
 /// Tracked objects and the FAULT state, which keepalived adds.
 impl Election {
     /// Applies a changed priority, faults or other election inputs, which may change the instance's state.
-    pub(super) fn update(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn Effects) {
+    pub(super) fn update(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn EffectSink) {
         self.give_up_if_stalled(now, out);
         self.detect_stall(now);
         self.apply_conditions(now, conditions, out);
     }
 
-    fn apply_conditions(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn Effects) {
+    fn apply_conditions(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn EffectSink) {
         let before = std::mem::replace(&mut self.conditions, conditions);
         if before.priority != self.conditions.priority && self.phase != Phase::Init {
             info!(instance = %self.name, "Changing effective priority from {} to {}", before.priority, self.priority());
@@ -672,7 +672,7 @@ impl Election {
     }
 
     /// Leaves MASTER because of new conditions. `held` has the source address, VIPs, routes and rules from before.
-    fn leave_on(&mut self, held: Option<Path>, now: Instant, cause: LeaveCause, out: &mut dyn Effects) {
+    fn leave_on(&mut self, held: Option<Path>, now: Instant, cause: LeaveCause, out: &mut dyn EffectSink) {
         let path = std::mem::replace(&mut self.conditions.path, held);
         self.leave(now, cause, out);
         self.conditions.path = path;
@@ -680,7 +680,7 @@ impl Election {
 
     /// Sends a priority 0 advert on the given interface, if any, to tell peers that this master resigns. It is sent
     /// even during `vrrp_startup_delay`. Returns whether there was an interface.
-    fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn Effects) -> bool {
+    fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn EffectSink) -> bool {
         let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) else {
             return false;
         };
@@ -689,7 +689,7 @@ impl Election {
         true
     }
 
-    fn enter_fault(&mut self, now: Instant, transition: Transition, out: &mut dyn Effects) {
+    fn enter_fault(&mut self, now: Instant, transition: Transition, out: &mut dyn EffectSink) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         self.phase = Phase::Fault(self.watch_rules().watch(
             self.backup().active_master(),
@@ -702,7 +702,7 @@ impl Election {
         out.apply(self, Effect::Entered(State::Fault));
     }
 
-    fn leave_fault(&mut self, now: Instant, out: &mut dyn Effects) {
+    fn leave_fault(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if matches!(self.settings.transport, Transport::Unicast(_)) {
             // A peer whose neighbor entry for this node expired during the fault could not send its adverts here.
             out.apply(self, Effect::AnnounceSource);
@@ -712,7 +712,7 @@ impl Election {
     }
 
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP, route or rule.
-    pub fn resign_for_removal(&mut self, now: Instant, removed: &str, out: &mut dyn Effects) {
+    pub fn resign_for_removal(&mut self, now: Instant, removed: &str, out: &mut dyn EffectSink) {
         if self.is_master() {
             warn!(instance = %self.name, "{removed} was removed by another process; returning to BACKUP");
             self.leave(now, LeaveCause::ResourceRemoved, out);
@@ -728,7 +728,7 @@ impl Election {
         now: Instant,
         settings: Arc<VrrpInstance>,
         conditions: InstanceConditions,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         // A stall is judged by the old interval, which the peers have been using.
         self.detect_stall(now);
@@ -759,7 +759,7 @@ impl Election {
         now: Instant,
         last_advert: Instant,
         conditions: &InstanceConditions,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) -> bool {
         let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
         if !is_eligible || self.lease.is_lacking() {
@@ -796,7 +796,7 @@ impl Election {
 /// Stalls: periods in which this process or the whole machine did not run.
 impl Election {
     /// Accounts for a system suspend of length `time`, which the monotonic clock left out.
-    pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn Effects) {
+    pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn EffectSink) {
         let listening_end = now + listening_time(&self.settings, self.lease);
         let Phase::Master(timer) = &mut self.phase else { return };
         self.stalls.record_suspend(time, listening_end, timer);
@@ -845,7 +845,7 @@ impl Election {
         now: Instant,
         from: IpAddr,
         advert: &ReceivedAdvert<'_>,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         let WirePriority::Is(priority) = advert.priority else { return };
         let peer = Peer { address: from, priority };
@@ -864,7 +864,7 @@ impl Election {
     }
 
     /// Makes a master that has certainly been replaced remove its VIPs at once, without a priority 0 advert.
-    pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if let Phase::Master(timer) = &self.phase
             && self.stalls.detect_replacement(now, &self.settings, timer)
         {
@@ -890,7 +890,7 @@ impl Election {
     }
 
     /// Leaves MASTER because another member of its sync group has left it, or because an overlap has ended.
-    pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn Effects) {
+    pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn EffectSink) {
         if how == StepDown::Resign {
             self.leave(now, LeaveCause::GroupResigned, out);
         } else if let Some(handover) = self.handover()
@@ -916,7 +916,7 @@ impl Election {
 
     /// Takes the VIPs back at once from a lower-priority peer that has just become MASTER. An instance that lacks its
     /// lease must preempt the peer instead, which [`SwitchoverRole::Reclaiming`] makes it do.
-    pub fn reclaim(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub fn reclaim(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if self.is_advertising() {
             self.advertise(now, out);
             out.apply(self, Effect::AnnounceVips);
@@ -962,7 +962,12 @@ impl Election {
     /// Sends the last advert of a master that is about to yield. The winner forwards connections only to a router that
     /// has advertised, and may have given this one up as failed. The successor in a switchover needs no such advert.
     /// `winner` is `None` if only another member of the sync group has lost.
-    pub(crate) fn send_parting_advert(&mut self, now: Instant, winner: Option<Peer>, out: &mut dyn Effects) {
+    pub(crate) fn send_parting_advert(
+        &mut self,
+        now: Instant,
+        winner: Option<Peer>,
+        out: &mut dyn EffectSink,
+    ) {
         let is_commanded = self.conditions.admin_state == AdminState::Yielding || self.is_handing_over();
         if self.settings.drain_connections.is_some() && self.is_master() && !is_commanded {
             self.send_losing_advert(now, winner, out);
@@ -970,14 +975,14 @@ impl Election {
     }
 
     /// Repeats the parting advert for the master that a backup follows, which has not received it.
-    pub(crate) fn repeat_parting_advert(&mut self, now: Instant, out: &mut dyn Effects) {
+    pub(crate) fn repeat_parting_advert(&mut self, now: Instant, out: &mut dyn EffectSink) {
         if let Some(winner) = self.backup().active_master() {
             self.send_losing_advert(now, Some(winner), out);
         }
     }
 
     /// The advert leaves through the parent of a VMAC, so that it shows the MAC address to forward to.
-    fn send_losing_advert(&mut self, now: Instant, winner: Option<Peer>, out: &mut dyn Effects) {
+    fn send_losing_advert(&mut self, now: Instant, winner: Option<Peer>, out: &mut dyn EffectSink) {
         let Some(priority) = self.contest().losing_priority(winner) else { return };
         let usual = self.conditions.path.clone();
         if let Some(path) = &mut self.conditions.path {
@@ -1012,7 +1017,7 @@ impl Election {
 /// The transitions that `fast_handover` needs. [`super::fast_handover`] and [`super::ElectionCalls`] begin them.
 impl Election {
     /// Makes a master stop advertising and keep its VIPs, until `handover` ends.
-    pub(super) fn begin_handover(&mut self, handover: Handover, out: &mut dyn Effects) {
+    pub(super) fn begin_handover(&mut self, handover: Handover, out: &mut dyn EffectSink) {
         self.phase = Phase::Leaving(handover);
         out.apply(self, Effect::DropRefusals);
         out.apply(self, Effect::ReportState);
@@ -1039,7 +1044,7 @@ impl Election {
 
     /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
     /// announce the VIPs again. A successor that has resigned would mistake that advert for a new master's.
-    fn send_last_advert(&self, handover: Handover, now: Instant, out: &mut dyn Effects) {
+    fn send_last_advert(&self, handover: Handover, now: Instant, out: &mut dyn EffectSink) {
         let Some(successor) = handover.successor() else { return };
         if self.settings.higher_prio_send_advert
             && !handover.has_successor_resigned()
@@ -1104,7 +1109,7 @@ impl Election {
 
     /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising. `challenger` is the
     /// master for which the services are stopping, if any.
-    pub fn withhold_vips(&mut self, challenger: Option<Peer>, out: &mut dyn Effects) {
+    pub fn withhold_vips(&mut self, challenger: Option<Peer>, out: &mut dyn EffectSink) {
         if self.is_master() && !self.is_withheld {
             out.apply(self, Effect::RemoveVips);
             self.is_withheld = true;
@@ -1116,7 +1121,7 @@ impl Election {
     }
 
     /// Stops withholding the VIPs for services that had to start first. A master adds the VIPs now.
-    pub fn allow_vips(&mut self, out: &mut dyn Effects) {
+    pub fn allow_vips(&mut self, out: &mut dyn EffectSink) {
         let was_withheld = std::mem::take(&mut self.is_withheld);
         if was_withheld && self.is_master() {
             if let Transition::Withheld(cause @ WithholdCause::Challenger(_)) = &mut self.last_transition {
@@ -1149,7 +1154,7 @@ impl Election {
 
     /// Leaves MASTER for a higher-priority node, which advertises or has requested the lease. The priority 0 advert
     /// lets that node start its services. The instance takes the VIPs back if the node does not take over.
-    pub fn yield_to_challenger(&mut self, now: Instant, peer: Peer, out: &mut dyn Effects) {
+    pub fn yield_to_challenger(&mut self, now: Instant, peer: Peer, out: &mut dyn EffectSink) {
         if self.is_master()
             && let Some(&winner) = self.winner(now)
         {
@@ -1169,7 +1174,7 @@ impl Election {
         now: Instant,
         peer: Peer,
         interval: AdvertInterval,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) -> bool {
         let holds_lease = matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. });
         if !holds_lease || self.conditions.admin_state == AdminState::Yielding {
@@ -1278,15 +1283,15 @@ impl Election {
     }
 
     /// Returns whether the instance receives valid adverts from a master.
-    pub(super) fn adverts(&self, now: Instant) -> Adverts {
+    pub(super) fn adverts(&self, now: Instant) -> AdvertStatus {
         match self.phase {
             Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
-            Phase::Init => self.after_stop.map_or(Adverts::Unknown, |watch| watch.at(now)),
-            Phase::Fault(_) => Adverts::Unknown,
+            Phase::Init => self.after_stop.map_or(AdvertStatus::Unknown, |watch| watch.at(now)),
+            Phase::Fault(_) => AdvertStatus::Unknown,
             Phase::Backup(_) => self.backup().adverts(now, self.watch_rules()),
             Phase::Master(_) | Phase::Leaving(_) => match self.conditions.awaited_master {
-                Some(awaited) => Adverts::From(awaited.peer.address, awaited.peer.priority),
-                None => Adverts::Absent,
+                Some(awaited) => AdvertStatus::From(awaited.peer.address, awaited.peer.priority),
+                None => AdvertStatus::Absent,
             },
         }
     }

@@ -9,7 +9,7 @@ use tracing::info;
 use vrrpd_model::config::Preemption;
 use vrrpd_model::units::{Instant, Priority};
 
-use super::election::{Effects, Election};
+use super::election::{EffectSink, Election};
 use super::state::State;
 
 /// The number of adverts after those with priority 0. A backup that loses all of them takes over with any priority.
@@ -89,7 +89,7 @@ impl ElectionCalls {
         election: &mut Election,
         now: Instant,
         before: Priority,
-        out: &mut dyn Effects,
+        out: &mut dyn EffectSink,
     ) {
         if election.state() == State::Backup && election.settings().fast_handover {
             // A shared backend may have failed here too. The next advert of the calling master would come too late.
@@ -107,7 +107,7 @@ impl ElectionCalls {
     }
 
     /// Makes a backup that would preempt this master do so after its skew time.
-    pub fn call(&mut self, election: &mut Election, now: Instant, out: &mut dyn Effects) {
+    pub fn call(&mut self, election: &mut Election, now: Instant, out: &mut dyn EffectSink) {
         let advertised = election.priority();
         info!(instance = %election.name(), "calling an election at priority {advertised}");
         self.pending = None;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tracing::info;
 use vrrpd_model::units::{Instant, Priority, skew};
 
-use super::election::{Effects, Election};
+use super::election::{EffectSink, Election};
 use super::handover::Handover;
 
 /// How long after the end of its skew time a successor's first advert may arrive.
@@ -23,7 +23,7 @@ pub fn time_to_successor(election: &Election) -> Duration {
 }
 
 /// Makes a master send priority 0, and keep its VIPs while it waits until `deadline` for a successor.
-pub fn offer(election: &mut Election, now: Instant, deadline: Instant, out: &mut dyn Effects) {
+pub fn offer(election: &mut Election, now: Instant, deadline: Instant, out: &mut dyn EffectSink) {
     if let Some(handover) = election.handover_mut() {
         handover.end_by(deadline);
     } else if election.is_master() {
@@ -34,7 +34,7 @@ pub fn offer(election: &mut Election, now: Instant, deadline: Instant, out: &mut
 }
 
 /// Begins a master's overlap, because another member of its sync group has a successor.
-pub fn join_overlap(election: &mut Election, now: Instant, out: &mut dyn Effects) {
+pub fn join_overlap(election: &mut Election, now: Instant, out: &mut dyn EffectSink) {
     if let Some(handover) = election.handover_mut() {
         handover.begin_overlap(now);
     } else if election.is_master() {

@@ -11,19 +11,19 @@ use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 use super::action::{Action, Announcement, NoticeKind};
 use super::advert_cache::AdvertCache;
 use super::advert_codec::{AdvertCodec, check_consistency, is_looped_back};
-use super::advert_watch::Adverts;
+use super::advert_watch::AdvertStatus;
 use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::ReplayState;
-use super::brief_takeover::{BriefTakeover, BriefTakeovers};
-use super::claims::Claims;
+use super::brief_takeover::{BriefTakeover, BriefTakeoverWatch};
+use super::claims::ClaimHandler;
 use super::conditions::InstanceConditions;
 use super::conflict::Conflict;
 use super::conflict_monitor::ConflictMonitor;
 use super::context::Context;
 use super::counters::{CompactCounters, Counters, SendFailure};
 use super::effect::Effect;
-use super::election::{Effects, Election};
+use super::election::{EffectSink, Election};
 use super::election_call::{CallSpacing, ElectionCalls};
 use super::fast_handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
@@ -45,9 +45,9 @@ pub struct Instance {
     codec: AdvertCodec,
     advert_cache: AdvertCache,
     bursts: Bursts,
-    claims: Claims,
+    claims: ClaimHandler,
     monitor: ConflictMonitor,
-    brief_takeovers: BriefTakeovers,
+    brief_takeovers: BriefTakeoverWatch,
     notifier: Notifier,
     log_limiter: PacketLogLimiter,
     is_from_reload: bool,
@@ -69,9 +69,9 @@ impl Instance {
             calls: ElectionCalls::default(),
             advert_cache: AdvertCache::default(),
             bursts: Bursts::default(),
-            claims: Claims::default(),
+            claims: ClaimHandler::default(),
             monitor: ConflictMonitor::default(),
-            brief_takeovers: BriefTakeovers::default(),
+            brief_takeovers: BriefTakeoverWatch::default(),
             notifier: Notifier::default(),
             log_limiter: PacketLogLimiter::default(),
             is_from_reload: false,
@@ -176,7 +176,7 @@ impl Instance {
     }
 
     /// Returns whether another router is advertising as MASTER.
-    pub fn adverts(&self, now: Instant) -> Adverts {
+    pub fn adverts(&self, now: Instant) -> AdvertStatus {
         let rejects_some = || self.conflicts().any(|(_, conflict)| conflict.shows_holder());
         let is_in_maintenance = self.election.conditions().admin_state == AdminState::Maintenance;
         // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
@@ -185,16 +185,16 @@ impl Instance {
             && self.election.last_transition() == Transition::Started
             && self.election.known_master().last_priority().is_none();
         match self.election.adverts(now) {
-            Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
+            AdvertStatus::Absent if may_be_ahead || rejects_some() => AdvertStatus::Unknown,
             // The maintenance must not end on the evidence of earlier adverts.
-            Adverts::From(..) if is_in_maintenance && self.may_reject_master => Adverts::Unknown,
+            AdvertStatus::From(..) if is_in_maintenance && self.may_reject_master => AdvertStatus::Unknown,
             adverts => adverts,
         }
     }
 
     /// Whether `sender` is the master whose adverts the instance receives.
     pub(crate) fn hears(&self, now: Instant, sender: IpAddr) -> bool {
-        matches!(self.adverts(now), Adverts::From(master, _) if master == sender)
+        matches!(self.adverts(now), AdvertStatus::From(master, _) if master == sender)
     }
 
     /// Returns the VIPs that this instance advertises, and that the last valid advert has left out.
@@ -310,7 +310,7 @@ impl Instance {
         &mut self,
         now: Instant,
         out: &mut Vec<Action>,
-        act: impl FnOnce(&mut Election, &mut dyn Effects) -> T,
+        act: impl FnOnce(&mut Election, &mut dyn EffectSink) -> T,
     ) -> T {
         self.run_with_calls(now, out, |_, election, out| act(election, out))
     }
@@ -320,7 +320,7 @@ impl Instance {
         &mut self,
         now: Instant,
         out: &mut Vec<Action>,
-        act: impl FnOnce(&mut ElectionCalls, &mut Election, &mut dyn Effects) -> T,
+        act: impl FnOnce(&mut ElectionCalls, &mut Election, &mut dyn EffectSink) -> T,
     ) -> T {
         let Self {
             election,
@@ -384,7 +384,7 @@ impl Instance {
             }
             self.election.inherit(now, saved.state);
             self.codec.authenticator_mut().restore(&saved.replay);
-            let resume = |election: &mut Election, out: &mut dyn Effects| {
+            let resume = |election: &mut Election, out: &mut dyn EffectSink| {
                 election.resume(now, saved.last_advert, &conditions, out)
             };
             if (was_elected || saved.state == State::Master) && self.run_election(now, out, resume) {
@@ -450,7 +450,7 @@ impl Instance {
         now: Instant,
         why: NoticeKind,
         out: &mut Vec<Action>,
-        resign: impl FnOnce(&mut Election, &mut dyn Effects),
+        resign: impl FnOnce(&mut Election, &mut dyn EffectSink),
     ) {
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.end(|_, _| true, cx);
@@ -519,7 +519,7 @@ impl Instance {
             Ok(None) => return,
             Err(error) => {
                 self.may_reject_master = self.may_reject_master
-                    || matches!(self.election.adverts(now), Adverts::From(master, _) if master == from);
+                    || matches!(self.election.adverts(now), AdvertStatus::From(master, _) if master == from);
                 return self.monitor.record_rejected_advert(datagram, error, cx);
             }
         };
@@ -685,9 +685,9 @@ struct Parts<'a> {
     now: Instant,
     codec: &'a mut AdvertCodec,
     bursts: &'a mut Bursts,
-    claims: &'a mut Claims,
+    claims: &'a mut ClaimHandler,
     monitor: &'a mut ConflictMonitor,
-    brief_takeovers: &'a mut BriefTakeovers,
+    brief_takeovers: &'a mut BriefTakeoverWatch,
     notifier: &'a mut Notifier,
     log_limiter: &'a mut PacketLogLimiter,
     out: &'a mut Vec<Action>,
@@ -713,7 +713,7 @@ impl Parts<'_> {
     }
 }
 
-impl Effects for Parts<'_> {
+impl EffectSink for Parts<'_> {
     fn apply(&mut self, election: &Election, effect: Effect<'_>) {
         let now = self.now;
         let vips = Vips::of(election);

@@ -58,7 +58,7 @@ mod vips;
 mod wait;
 
 pub use action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
-pub use advert_watch::Adverts;
+pub use advert_watch::AdvertStatus;
 pub use alert::TakeoverAlert;
 pub use authenticator::ReplayState;
 pub use backup::Backup;
@@ -67,7 +67,7 @@ pub use conditions::{AwaitedMaster, Fault, InstanceConditions, Path, ReleasePath
 pub use conflict::{Claimant, Conflict, Difference};
 pub use counters::{Counters, SendFailure};
 pub use effect::Effect;
-pub use election::{Effects, Election};
+pub use election::{EffectSink, Election};
 pub use election_call::{CallSpacing, ElectionCalls};
 pub use handover::Handover;
 pub use hiccup::{Hiccup, HiccupCause};

@@ -6,7 +6,7 @@ use vrrpd_model::units::{AdvertInterval, Instant, WirePriority};
 
 use super::state::Peer;
 use super::timing::arrival_time;
-use super::wait::Waits;
+use super::wait::WaitTimes;
 use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Limit on the tracked routers, because a sender can forge any number of addresses.
@@ -33,7 +33,7 @@ impl OtherMaster {
 
     /// Returns when the router will have been silent for the master down interval. That is when a backup takes over, so
     /// the services of a failover wait no longer than its election.
-    pub(super) fn silent_at(&self, waits: Waits<'_>) -> Instant {
+    pub(super) fn silent_at(&self, waits: WaitTimes<'_>) -> Instant {
         self.arrived_at + waits.master_down(self.interval)
     }
 
@@ -44,11 +44,11 @@ impl OtherMaster {
 
 /// The routers whose latest advert did not have priority 0, including those that have since fallen silent.
 #[derive(Debug, Default)]
-pub(super) struct OtherMasters {
+pub(super) struct OtherMasterTable {
     masters: Vec<OtherMaster>,
 }
 
-impl OtherMasters {
+impl OtherMasterTable {
     pub(super) fn record(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &ReceivedAdvert<'_>) {
         let address = datagram.source;
         match advert.priority {
@@ -79,7 +79,7 @@ impl OtherMasters {
     }
 
     /// Iterates over the routers that have not fallen silent.
-    pub(super) fn live(&self, now: Instant, waits: Waits<'_>) -> impl Iterator<Item = &OtherMaster> {
+    pub(super) fn live(&self, now: Instant, waits: WaitTimes<'_>) -> impl Iterator<Item = &OtherMaster> {
         self.masters.iter().filter(move |master| now < master.silent_at(waits))
     }
 
@@ -101,7 +101,7 @@ mod tests {
     fn forged_senders_replace_only_the_routers_that_have_been_silent_longest() {
         let interval = test_settings().advert_interval;
         let peer = |host: u8| Peer { address: IpAddr::from([10, 0, 0, host]), priority: Priority::DEFAULT };
-        let mut masters = OtherMasters::default();
+        let mut masters = OtherMasterTable::default();
 
         for host in 2..100 {
             let now = Instant::ZERO + Duration::from_secs(host.into());

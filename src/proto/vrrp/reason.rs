@@ -44,7 +44,8 @@ pub enum Reason {
     /// The etcd lease has ended.
     Lease,
     /// An operator put this node into maintenance mode, and the peer with this address and priority took over.
-    MaintenanceHandover(IpAddr, Priority),
+    #[serde(rename = "MaintenanceHandover")]
+    MaintenanceMove(IpAddr, Priority),
     /// This node switched over by itself, because a client probe with `failover` was failing. The field is as in
     /// [`Self::Switchover`].
     ClientProbe(Option<(IpAddr, Priority)>),
@@ -72,7 +73,7 @@ impl Reason {
             Self::AddressRemoved => "address_removed",
             Self::Stalled => "stalled",
             Self::Switchover(_) => "switchover",
-            Self::Maintenance | Self::MaintenanceHandover(..) => "maintenance",
+            Self::Maintenance | Self::MaintenanceMove(..) => "maintenance",
             Self::ClientProbe(_) => "client_probe",
             Self::Services => "services",
             Self::Lease => "lease",
@@ -96,7 +97,7 @@ impl fmt::Display for Reason {
             Self::HigherPriority(from, priority)
             | Self::Switchover(Some((from, priority)))
             | Self::ClientProbe(Some((from, priority)))
-            | Self::MaintenanceHandover(from, priority) => {
+            | Self::MaintenanceMove(from, priority) => {
                 write!(f, "{from}, priority {priority}")
             }
             Self::Start

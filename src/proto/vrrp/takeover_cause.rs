@@ -10,7 +10,7 @@ use super::known_master::KnownMaster;
 use super::predecessor::Predecessor;
 use super::switchover_role::SwitchoverRole;
 use super::transition::TakeoverKind;
-use super::wait::{Wait, Waits};
+use super::wait::{Wait, WaitTimes};
 
 /// The circumstances in which a backup would become MASTER at one moment. It is displayed as the reason for the log.
 pub(super) struct TakeoverCause {
@@ -26,7 +26,7 @@ impl TakeoverCause {
     pub(super) fn new(
         now: Instant,
         timer: BackupTimer,
-        waits: Waits<'_>,
+        waits: WaitTimes<'_>,
         master: KnownMaster,
         role: SwitchoverRole,
     ) -> Self {

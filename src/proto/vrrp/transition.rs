@@ -140,9 +140,7 @@ fn reason_for_leaving(left: Left) -> Reason {
 fn reason_for_move(purpose: Option<MovePurpose>, new_master: Option<Peer>) -> Reason {
     match (purpose, new_master) {
         (Some(MovePurpose::Failover), _) => Reason::ClientProbe(new_master.map(Into::into)),
-        (Some(MovePurpose::Maintenance), Some(peer)) => {
-            Reason::MaintenanceHandover(peer.address, peer.priority)
-        }
+        (Some(MovePurpose::Maintenance), Some(peer)) => Reason::MaintenanceMove(peer.address, peer.priority),
         (Some(MovePurpose::Maintenance), None) => Reason::Maintenance,
         (Some(MovePurpose::Switchover) | None, _) => Reason::Switchover(new_master.map(Into::into)),
     }

@@ -51,14 +51,14 @@ pub(super) enum Prerequisite {
 
 /// The length of each [`Wait`] for one instance at one moment.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Waits<'a> {
+pub(super) struct WaitTimes<'a> {
     settings: &'a VrrpInstance,
     priority: Priority,
     master_interval: AdvertInterval,
     prerequisite: Prerequisite,
 }
 
-impl<'a> Waits<'a> {
+impl<'a> WaitTimes<'a> {
     pub(super) fn new(
         settings: &'a VrrpInstance,
         priority: Priority,

@@ -160,9 +160,7 @@ fn action(command: Command, answer: &SwitchoverAnswer) -> OperatorAction {
         Command::MaintenanceOn { release } if is_unverified => {
             OperatorAction::EnterMaintenance { release, force: false }
         }
-        Command::Switchover { release, .. } => {
-            OperatorAction::VerifiedHandover { release, maintenance: false }
-        }
-        Command::MaintenanceOn { release } => OperatorAction::VerifiedHandover { release, maintenance: true },
+        Command::Switchover { release, .. } => OperatorAction::VerifiedMove { release, maintenance: false },
+        Command::MaintenanceOn { release } => OperatorAction::VerifiedMove { release, maintenance: true },
     }
 }

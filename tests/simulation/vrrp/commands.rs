@@ -11,7 +11,7 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::{
     Abort, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome,
 };
-use vrrpd_proto::vrrp::{AdminState, Adverts, State};
+use vrrpd_proto::vrrp::{AdminState, AdvertStatus, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Observer, Random, Step, wire};
 
 use super::harness::action_trace;
@@ -149,10 +149,7 @@ fn a_switchover_and_its_return_cause_no_outage() {
     ] {
         let mut lan = Lan::settled(3, &texts);
         let (ending, _) = lan.command(0, SWITCH);
-        assert!(
-            matches!(ending, TargetOutcome::HandedOver(Some(_), Duration::ZERO, _)),
-            "{ending:?} {texts:?}"
-        );
+        assert!(matches!(ending, TargetOutcome::Moved(Some(_), Duration::ZERO, _)), "{ending:?} {texts:?}");
         lan.run_for(secs(3_600));
         assert_eq!((lan.owners(), lan.state(0)), (vec![1], State::Backup), "{texts:?}");
         assert_eq!(lan.sim.observer.outage, Duration::ZERO, "{texts:?}");
@@ -170,10 +167,7 @@ fn without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over()
     for texts in [pair(" state BACKUP\n nopreempt"), owner] {
         let mut lan = Lan::settled(5, &texts);
         let (ending, took) = lan.command(0, SWITCH);
-        assert!(
-            matches!(ending, TargetOutcome::HandedOver(Some(_), gap, _) if took - gap <= ms(1)),
-            "{ending:?}"
-        );
+        assert!(matches!(ending, TargetOutcome::Moved(Some(_), gap, _) if took - gap <= ms(1)), "{ending:?}");
         assert!(
             lan.sim.observer.outage > ms(500) && lan.sim.observer.outage < ms(700),
             "{:?}",
@@ -210,10 +204,10 @@ fn a_node_without_peers_keeps_the_vip() {
     assert_eq!(ending, TargetOutcome::ForcedOut(Abort::NoPeer));
     assert_eq!(lan.owners(), [0; 0]);
     lan.run_for(secs(5));
-    assert_eq!(lan.command(0, SWITCH).0, TargetOutcome::NotMaster(State::Backup, Adverts::Absent));
+    assert_eq!(lan.command(0, SWITCH).0, TargetOutcome::NotMaster(State::Backup, AdvertStatus::Absent));
     let (ending, _) = lan.command(0, OperatorAction::LeaveMaintenance);
     assert!(
-        matches!(ending, TargetOutcome::Rejoined(_, true, Adverts::Absent | Adverts::Unknown)),
+        matches!(ending, TargetOutcome::Rejoined(_, true, AdvertStatus::Absent | AdvertStatus::Unknown)),
         "{ending:?}"
     );
     lan.run_for(secs(10));
@@ -252,7 +246,7 @@ fn a_handover_that_fails_in_a_split_brain_names_that_cause() {
 fn a_node_in_maintenance_never_becomes_master() {
     let texts = pair("");
     let mut lan = Lan::settled(5, &texts);
-    assert!(matches!(lan.command(0, LEAVE).0, TargetOutcome::HandedOver(Some(_), Duration::ZERO, _)));
+    assert!(matches!(lan.command(0, LEAVE).0, TargetOutcome::Moved(Some(_), Duration::ZERO, _)));
     let eth0 = IfName::new("eth0").unwrap();
     let quiet = |lan: &mut Lan, what: &str| {
         lan.run_for(secs(30));
@@ -284,7 +278,7 @@ fn a_node_in_maintenance_never_becomes_master() {
     lan.run_for(secs(10));
     assert!(matches!(
         lan.command(0, OperatorAction::LeaveMaintenance).0,
-        TargetOutcome::Rejoined(_, true, Adverts::From(..))
+        TargetOutcome::Rejoined(_, true, AdvertStatus::From(..))
     ));
     lan.run_for(secs(10));
     assert_eq!(lan.owners(), [0]);
@@ -304,10 +298,10 @@ fn a_sync_group_goes_as_a_whole() {
             })
         };
         let (ending, _) = lan.command(0, SWITCH);
-        assert!(matches!(ending, TargetOutcome::HandedOver(Some(_), ..)), "{ending:?}");
+        assert!(matches!(ending, TargetOutcome::Moved(Some(_), ..)), "{ending:?}");
         lan.run_for(secs(100));
         assert_eq!(both(&lan), [[1], [1]], "{more}");
-        assert!(matches!(lan.command(1, LEAVE).0, TargetOutcome::HandedOver(Some(_), ..)), "{more}");
+        assert!(matches!(lan.command(1, LEAVE).0, TargetOutcome::Moved(Some(_), ..)), "{more}");
         lan.run_for(secs(100));
         assert_eq!(both(&lan), [[0], [0]], "{more}");
         lan.sim.crash(1).unwrap();
@@ -477,7 +471,10 @@ fn a_member_that_waits_for_its_sync_group_reports_whether_it_has_a_master() {
         sim.run_for(secs(5));
         for _ in 0..20 {
             let instances = sim.hosts()[1].engine().unwrap().instances();
-            assert_eq!(instances.filter(|one| one.adverts(sim.now()) == Adverts::Absent).count(), absent);
+            assert_eq!(
+                instances.filter(|one| one.adverts(sim.now()) == AdvertStatus::Absent).count(),
+                absent
+            );
             sim.run_for(ms(500));
         }
     }

@@ -125,7 +125,7 @@ fn the_successors_announcement_stands_in_for_its_lost_advert() {
     for configuration in [single, grouped] {
         let mut cluster = Cluster::start(1, &[configuration(150, FAST_NOPREEMPT), configuration(100, "")]);
         cluster.lan.network.loss_model = Some(Box::new(SingleLosses::new(1, 1_000)));
-        assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::HandedOver(..)));
+        assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::Moved(..)));
         assert_uninterrupted(&cluster, 1);
         assert!(!cluster.record().actions().contains("Entered(Master)"), "{}", cluster.record().actions());
     }

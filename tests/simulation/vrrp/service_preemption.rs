@@ -332,7 +332,7 @@ fn a_forced_switchover_of_a_master_with_a_fault_and_a_failed_stop_reports_the_ne
     cluster.send(PREFERRED, "VI", OperatorAction::ForceSwitchOver { release: false });
     cluster.expect_active(STANDBY);
     let outcome = cluster.last_outcome(PREFERRED);
-    assert!(matches!(outcome, TargetOutcome::HandedOver(Some(_), ..)), "{outcome:?}");
+    assert!(matches!(outcome, TargetOutcome::Moved(Some(_), ..)), "{outcome:?}");
 }
 
 #[test]

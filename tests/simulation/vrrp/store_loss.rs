@@ -7,7 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::StoreLoss;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
-use vrrpd_proto::vrrp::Adverts;
+use vrrpd_proto::vrrp::AdvertStatus;
 use vrrpd_simulate::lan::{HostState, Random};
 
 use super::harness::conf::{ms, secs};
@@ -116,7 +116,7 @@ fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
     for (away, task, want, left) in [
         (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::EtcdUnreachable, vec![0]),
         (secs(20), leave(false), TargetOutcome::EtcdUnreachable, vec![0]),
-        (secs(20), leave(true), TargetOutcome::InMaintenance(Adverts::Unknown), vec![]),
+        (secs(20), leave(true), TargetOutcome::InMaintenance(AdvertStatus::Unknown), vec![]),
         // No renewal has failed yet, but the test request for a new lease before the switchover fails.
         (
             ms(1),
@@ -291,7 +291,7 @@ fn a_handover_without_services_waits_for_a_peer_that_takes_over_without_etcd() {
         lan.send_command(0, command(1, SWITCHOVER)).unwrap();
         lan.run_for(secs(10));
         let [(1, OperatorReply::Ended(endings))] = &lan.take_replies(0)[..] else { panic!("no answer") };
-        assert!(matches!(endings[0].1, TargetOutcome::HandedOver(..)), "{interval}: {endings:?}");
+        assert!(matches!(endings[0].1, TargetOutcome::Moved(..)), "{interval}: {endings:?}");
         assert_eq!(holders(&lan), [1], "{interval}");
     }
 }
@@ -318,7 +318,7 @@ fn with_a_long_ttl_a_slow_etcd_permits_a_switchover_and_a_failover() {
     lan.send_command(0, command(1, SWITCHOVER)).unwrap();
     lan.run_for(secs(60));
     let [(1, OperatorReply::Ended(endings))] = &lan.take_replies(0)[..] else { panic!("no answer") };
-    assert!(matches!(endings[0].1, TargetOutcome::HandedOver(..)), "{endings:?}");
+    assert!(matches!(endings[0].1, TargetOutcome::Moved(..)), "{endings:?}");
     let [master] = holders(&lan)[..] else { panic!("no master") };
     lan.crash(master).unwrap();
     assert_ne!(await_one_holder(&mut lan).0, master);

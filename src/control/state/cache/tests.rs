@@ -2,7 +2,7 @@
 
 use vrrpd_model::units::Priority;
 use vrrpd_proto::health::{Code, Failure, ObjectKind, Severity};
-use vrrpd_proto::vrrp::{Adverts, Fault};
+use vrrpd_proto::vrrp::{AdvertStatus, Fault};
 
 use super::*;
 use crate::nodes::InstanceReport;
@@ -161,13 +161,13 @@ fn a_failed_firewall_mark_or_group_counts_against_every_instance_but_proves_no_o
 
 #[test]
 fn other_nodes_learn_of_a_master_that_cannot_be_fenced_and_a_backup_without_adverts() {
-    let from_master = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+    let from_master = AdvertStatus::From([10, 0, 0, 2].into(), Priority::DEFAULT);
     for (state, adverts, code, kind, expected) in [
-        (State::Master, Adverts::Absent, Code::FencingUnavailable, ObjectKind::Node, "the fence device"),
+        (State::Master, AdvertStatus::Absent, Code::FencingUnavailable, ObjectKind::Node, "the fence device"),
         (State::Backup, from_master, Code::FencingUnavailable, ObjectKind::Node, ""),
         (
             State::Backup,
-            Adverts::Absent,
+            AdvertStatus::Absent,
             Code::LeaseMissing,
             ObjectKind::Takeover,
             "the reception of adverts",

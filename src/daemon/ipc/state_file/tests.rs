@@ -13,8 +13,8 @@ fn instances(vrids: &[u8]) -> Vec<(InstanceId, InstanceKey)> {
     (0..).map(InstanceId).zip(vrids.iter().map(|&vrid| key(vrid))).collect()
 }
 
-fn master(at: u64) -> Record {
-    Record { state: State::Master, last_advert: Instant::from_nanos(at), notify_pending: false }
+fn master(at: u64) -> StateRecord {
+    StateRecord { state: State::Master, last_advert: Instant::from_nanos(at), notify_pending: false }
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn the_supervisor_sees_what_the_worker_wrote_last() {
     writer.record_state(all[0].0, State::Master, true);
     writer.record_state(all[1].0, State::Fault, false);
     assert_eq!(file.last_heartbeat(), Some(Instant::from_nanos(9)));
-    assert_eq!(file.records().instance(&all[0].1), Some(&Record { notify_pending: true, ..master(7) }));
+    assert_eq!(file.records().instance(&all[0].1), Some(&StateRecord { notify_pending: true, ..master(7) }));
     writer.record_notify_started(all[0].0);
     assert_eq!(file.records().instance(&all[0].1), Some(&master(7)));
     assert_eq!(file.records().instance(&all[1].1).unwrap().state, State::Fault);
@@ -143,7 +143,7 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
         left_running: [(1, 5), (2, 5)].into(),
         leases: [(2, [77, 9]), (1, [78, 0])].into(),
         has_takeover_file: true,
-        groups: [(3, Record::new(State::Fault, true))].into_iter().collect(),
+        groups: [(3, StateRecord::new(State::Fault, true))].into_iter().collect(),
         scripts: [(
             3,
             [false, true]

@@ -201,7 +201,7 @@ impl Commands {
             // A full or read-only disk may be the very reason for the maintenance.
             OperatorAction::EnterMaintenance { force: true, .. } => false,
             OperatorAction::EnterMaintenance { .. }
-            | OperatorAction::VerifiedHandover { maintenance: true, .. } => !command.info.until_boot,
+            | OperatorAction::VerifiedMove { maintenance: true, .. } => !command.info.until_boot,
             action => action == OperatorAction::Service(ServiceAction::Unmanage),
         };
         if must_persist {

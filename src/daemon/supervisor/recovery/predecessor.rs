@@ -17,7 +17,7 @@ use vrrpd_sys::kernel::{self, ChangedSetting};
 
 use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
-use crate::daemon::ipc::state_file::{Record, Records, last_heartbeat};
+use crate::daemon::ipc::state_file::{Records, StateRecord, last_heartbeat};
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
@@ -135,13 +135,17 @@ fn kill_worker(states: &File) {
 }
 
 /// Whether `instance` may have been sending adverts while its VIPs were withheld until services had started.
-pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Record) -> bool {
+pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &StateRecord) -> bool {
     record.last_advert != Instant::ZERO
         && model.takeovers.iter().any(|one| one.members.contains(&instance.name))
 }
 
 /// Converts a record of the state file into the state from which `instance` resumes.
-pub(crate) fn resume_state(instance: &VrrpInstance, record: &Record, replay: ReplayState) -> ResumeState {
-    let Record { state, last_advert, notify_pending } = *record;
+pub(crate) fn resume_state(
+    instance: &VrrpInstance,
+    record: &StateRecord,
+    replay: ReplayState,
+) -> ResumeState {
+    let StateRecord { state, last_advert, notify_pending } = *record;
     ResumeState { key: instance.key(), state, last_advert, is_notify_pending: notify_pending, replay }
 }

@@ -4,7 +4,7 @@ use std::future::pending;
 
 use tracing::warn;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{DefaultRoute, DefaultRoutes, Engine};
+use vrrpd_proto::engine::{DefaultRoute, DefaultRouteMemory, Engine};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel::{self, DefaultRouteWatch};
@@ -14,14 +14,14 @@ use super::executor::Executor;
 pub(super) struct DefaultRouteMonitor {
     /// `None` after an error. The routes that are known by then are still checked.
     watch: Option<DefaultRouteWatch>,
-    known: DefaultRoutes,
+    known: DefaultRouteMemory,
     has_initial_routes: bool,
 }
 
 impl DefaultRouteMonitor {
     pub(super) fn start() -> Self {
         let watch = DefaultRouteWatch::open().inspect_err(log_failure).ok();
-        Self { watch, known: DefaultRoutes::default(), has_initial_routes: false }
+        Self { watch, known: DefaultRouteMemory::default(), has_initial_routes: false }
     }
 
     /// Records the routes that existed at the start, once the first notify scripts have ended. Such a script may delete

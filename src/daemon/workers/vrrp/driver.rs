@@ -117,7 +117,7 @@ impl Driver {
     }
 
     /// Passes each pending action of the engine to `execute`, in order.
-    pub(super) fn drain_actions(&mut self, mut execute: impl FnMut(Action, &mut Self)) {
+    pub(super) fn execute_actions(&mut self, mut execute: impl FnMut(Action, &mut Self)) {
         let mut actions = std::mem::take(&mut self.actions);
         for action in actions.drain(..) {
             execute(action, self);

@@ -655,7 +655,7 @@ impl Worker {
         let mut results = VecDeque::new();
         loop {
             self.save_takeovers();
-            self.driver.drain_actions(|action, driver| {
+            self.driver.execute_actions(|action, driver| {
                 self.untrimmed_actions = self.untrimmed_actions.saturating_add(1);
                 self.saved.record(&action);
                 self.reporter.record(&action, driver.engine());

@@ -12,7 +12,7 @@ use super::unheard::UnheardMasters;
 use super::weights::degraded_priorities;
 use crate::engine::InstanceRef;
 use crate::engine::group::SyncGroups;
-use crate::engine::instances::Instances;
+use crate::engine::instances::InstanceTable;
 use crate::vrrp::{AdminState, InstanceId, Slot};
 
 /// For how long after a takeover the hold that it has ended can resume. That exceeds the verification of a move.
@@ -20,7 +20,7 @@ const HOLD_RESUME_TIME: Duration = Duration::from_secs(120);
 
 /// The administrative states that operators and automatic switchovers have set.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct AdminStates {
+pub(in crate::engine) struct AdminStateTable {
     /// The administrative state of each instance for which an operator has set one.
     by_id: FxHashMap<InstanceId, AdminOverride>,
     /// Whether an administrative state has changed since the states were last saved.
@@ -32,7 +32,7 @@ pub(in crate::engine) struct AdminStates {
     ended_holds: FxHashMap<InstanceId, (AdminOverride, Instant)>,
 }
 
-impl AdminStates {
+impl AdminStateTable {
     pub(crate) fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -85,7 +85,7 @@ impl AdminStates {
     }
 
     /// Records the priority that the master of the instance `id` advertises, if the instance is on hold. The first
-    /// one is the priority at the handover. Returns that priority if `priority` is lower, so that the hold must end.
+    /// one is the priority at the move. Returns that priority if `priority` is lower, so that the hold must end.
     pub(crate) fn record_master(
         &mut self,
         id: InstanceId,
@@ -98,13 +98,13 @@ impl AdminStates {
         }
         let hold = self.by_id.get_mut(&id).filter(|entry| entry.state == AdminState::Hold)?;
         self.has_changed |= hold.master_priority.is_none();
-        let at_handover = *hold.master_priority.get_or_insert(priority);
-        // After a forced handover to a degraded peer, its next failure would only return it to the same priority.
-        if priority > at_handover && degraded_priorities(settings).contains(at_handover) {
+        let at_move = *hold.master_priority.get_or_insert(priority);
+        // After a forced move to a degraded peer, its next failure would only return it to the same priority.
+        if priority > at_move && degraded_priorities(settings).contains(at_move) {
             hold.master_priority = Some(priority);
             self.has_changed = true;
         }
-        (priority < at_handover).then_some(at_handover)
+        (priority < at_move).then_some(at_move)
     }
 
     /// Updates the time limits after a start, a suspend or a step of the wall clock.
@@ -154,7 +154,7 @@ impl AdminStates {
 
     /// Resets the administrative states and ends the abstentions whose time limit has passed, and returns the slots of
     /// their instances.
-    pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<Slot> {
+    pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &InstanceTable) -> Vec<Slot> {
         let mut expired = instances.slots_of(&self.unheard.expire(now));
         if self.first_expiry.is_none_or(|expiry| expiry > now) {
             return expired;
@@ -183,7 +183,7 @@ impl AdminStates {
     pub(crate) fn before_reload(
         &self,
         model: &Model,
-        instances: &Instances,
+        instances: &InstanceTable,
     ) -> Vec<(InstanceRef, AdminOverride)> {
         if self.is_empty() {
             return Vec::new();
@@ -197,7 +197,7 @@ impl AdminStates {
         &mut self,
         saved: &[(InstanceRef, AdminOverride)],
         model: &Model,
-        instances: &Instances,
+        instances: &InstanceTable,
         groups: &SyncGroups,
     ) {
         if saved.is_empty() {
@@ -234,7 +234,7 @@ impl AdminStates {
     pub(crate) fn take_changed(
         &mut self,
         model: &Model,
-        instances: &Instances,
+        instances: &InstanceTable,
     ) -> Option<Vec<(InstanceRef, AdminOverride)>> {
         if !std::mem::take(&mut self.has_changed) {
             return None;
@@ -244,13 +244,13 @@ impl AdminStates {
     }
 
     /// Returns the administrative states that outlast the VRRP process.
-    pub(crate) fn save(&self, model: &Model, instances: &Instances) -> Vec<(InstanceRef, AdminOverride)> {
+    pub(crate) fn save(&self, model: &Model, instances: &InstanceTable) -> Vec<(InstanceRef, AdminOverride)> {
         let states = self.lasting(instances).zip(&model.instances);
         states.filter_map(|(state, settings)| state.map(|state| (InstanceRef::of(settings), state))).collect()
     }
 
     /// Returns the state to save for each instance, if it has one.
-    fn lasting(&self, instances: &Instances) -> impl Iterator<Item = Option<AdminOverride>> {
+    fn lasting(&self, instances: &InstanceTable) -> impl Iterator<Item = Option<AdminOverride>> {
         let covers_node = self.by_id.values().any(|one| one.covers_node)
             && instances.ids().all(|id| self.state(id) == AdminState::Maintenance);
         instances.ids().map(move |id| {
@@ -258,7 +258,7 @@ impl AdminStates {
         })
     }
 
-    fn update_first_expiry(&mut self, instances: &Instances) {
+    fn update_first_expiry(&mut self, instances: &InstanceTable) {
         self.first_expiry = instances.ids().filter_map(|id| self.get(id)?.info.expires).min();
     }
 }

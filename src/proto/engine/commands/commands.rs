@@ -12,10 +12,10 @@ use super::message::{
 };
 use super::switchover::{Switchover, SwitchoverOptions};
 use super::undo_log::UndoLog;
-use super::view::{CommandEffect, CommandView, Unit};
-use crate::engine::instances::Instances;
+use super::view::{CommandEffect, CommandView, ElectionGroup};
+use crate::engine::instances::InstanceTable;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Adverts, Announcement, InstanceId, Slot, SwitchoverRole};
+use crate::vrrp::{AdminState, AdvertStatus, Announcement, InstanceId, Slot, SwitchoverRole};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -99,7 +99,10 @@ impl Commands {
 
     /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
     /// that the services have started by sending gratuitous ARP for these VIPs.
-    pub(crate) fn moving_vips<'a>(&self, instances: &'a Instances) -> impl Iterator<Item = &'a Announcement> {
+    pub(crate) fn moving_vips<'a>(
+        &self,
+        instances: &'a InstanceTable,
+    ) -> impl Iterator<Item = &'a Announcement> {
         let moves = self.switchovers.iter().filter(|switchover| switchover.has_services());
         moves
             .flat_map(|switchover| switchover.slots(instances))
@@ -111,7 +114,7 @@ impl Commands {
         &mut self,
         interface: IfIndex,
         received: &ReceivedClaim,
-        instances: &Instances,
+        instances: &InstanceTable,
     ) {
         for switchover in &mut self.switchovers {
             switchover.record_announcement(interface, received, instances);
@@ -127,18 +130,18 @@ impl Commands {
             command.action,
             OperatorAction::SwitchOver { .. }
                 | OperatorAction::ForceSwitchOver { .. }
-                | OperatorAction::VerifiedHandover { .. }
+                | OperatorAction::VerifiedMove { .. }
                 | OperatorAction::EnterMaintenance { force: false, .. }
         );
         let slots = named_slots(&command.names, view).ok()?;
-        let unit = Unit::new(view, &slots);
+        let group = ElectionGroup::new(view, &slots);
         if !needs_peer
-            || !unit.takeovers().peer_needs_grant()
-            || unit.ids().any(|id| self.is_busy(id, command))
+            || !group.takeovers().peer_needs_grant()
+            || group.ids().any(|id| self.is_busy(id, command))
         {
             return None;
         }
-        self.deferred.push((command.clone(), unit.ids().collect()));
+        self.deferred.push((command.clone(), group.ids().collect()));
         Some(slots)
     }
 
@@ -165,8 +168,9 @@ impl Commands {
             return Err(OperatorReply::Ended(vec![("".into(), TargetOutcome::Superseded)]));
         }
 
-        let targets = self.unit_targets(slots, command, view)?;
-        let is_on_hold = |target: &Target| Unit::new(view, &target.slots).admin_state() == AdminState::Hold;
+        let targets = self.group_targets(slots, command, view)?;
+        let is_on_hold =
+            |target: &Target| ElectionGroup::new(view, &target.slots).admin_state() == AdminState::Hold;
         if command.action == OperatorAction::Return
             && command.names.is_empty()
             && !targets.iter().any(is_on_hold)
@@ -178,7 +182,7 @@ impl Commands {
     }
 
     /// Returns one target for each sync group or ungrouped instance among `slots`, or a reply if any of them is busy.
-    fn unit_targets(
+    fn group_targets(
         &self,
         slots: Vec<Slot>,
         command: &OperatorCommand,
@@ -223,53 +227,53 @@ impl Commands {
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Progress {
-        let unit = Unit::new(view, &target.slots);
-        self.cancel(command.action, unit, view, out);
-        if sets_admin_state(command.action, unit) {
-            self.undo_log.record(command.id, unit);
+        let group = ElectionGroup::new(view, &target.slots);
+        self.cancel(command.action, group, view, out);
+        if sets_admin_state(command.action, group) {
+            self.undo_log.record(command.id, group);
         }
-        let is_master = unit.is_master();
+        let is_master = group.is_master();
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
         let options = match command.action {
             OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Progress::NoOutcome,
             OperatorAction::Announce => {
-                return self.announce(now, unit, out).map_or(Progress::NoOutcome, Progress::Ended);
+                return self.announce(now, group, out).map_or(Progress::NoOutcome, Progress::Ended);
             }
             OperatorAction::Undo => {
                 return self
-                    .undo(now, command, target, unit, out)
+                    .undo(now, command, target, group, out)
                     .map_or(Progress::NoOutcome, Progress::Ended);
             }
-            OperatorAction::Return if unit.admin_state() == AdminState::Hold => {
-                out.push(unit.set_state(AdminOverride::default()));
+            OperatorAction::Return if group.admin_state() == AdminState::Hold => {
+                out.push(group.set_state(AdminOverride::default()));
                 return Progress::MayReturn;
             }
             OperatorAction::Return if is_for_all => return Progress::NoOutcome,
             OperatorAction::Return if is_master => {
                 return Progress::Ended(TargetOutcome::NothingToUndo { is_master });
             }
-            OperatorAction::Return => return Progress::Ended(unit.stays_backup(now)),
+            OperatorAction::Return => return Progress::Ended(group.stays_backup(now)),
             OperatorAction::LeaveMaintenance => {
-                if unit.admin_state() != AdminState::Ordinary {
-                    out.push(unit.set_state(AdminOverride::default()));
+                if group.admin_state() != AdminState::Ordinary {
+                    out.push(group.set_state(AdminOverride::default()));
                 }
                 return Progress::LeftMaintenance;
             }
             OperatorAction::EnterMaintenance { .. }
-            | OperatorAction::VerifiedHandover { maintenance: true, .. }
+            | OperatorAction::VerifiedMove { maintenance: true, .. }
                 if !is_master =>
             {
-                out.push(unit.set_state(renewed_maintenance(command, unit)));
+                out.push(group.set_state(renewed_maintenance(command, group)));
                 return Progress::EnteredMaintenance;
             }
             OperatorAction::SwitchOver { .. }
             | OperatorAction::ForceSwitchOver { .. }
-            | OperatorAction::VerifiedHandover { .. }
+            | OperatorAction::VerifiedMove { .. }
             | OperatorAction::Failover
                 if !is_master =>
             {
-                return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master(now)) };
+                return if is_for_all { Progress::NoOutcome } else { Progress::Ended(group.not_master(now)) };
             }
             OperatorAction::SwitchOver { release } => SwitchoverOptions {
                 release,
@@ -292,13 +296,13 @@ impl Commands {
                 is_urgent: false,
                 state: AdminState::Maintenance,
             },
-            OperatorAction::VerifiedHandover { release, maintenance } => {
+            OperatorAction::VerifiedMove { release, maintenance } => {
                 let state = if maintenance { AdminState::Maintenance } else { AdminState::Hold };
                 SwitchoverOptions { release, force: false, is_verified: true, is_urgent: false, state }
             }
             OperatorAction::Failover => SwitchoverOptions::urgent(AdminState::Hold),
         };
-        let started = Switchover::new(now, command, target.name.clone(), unit).away(unit, options, out);
+        let started = Switchover::new(now, command, target.name.clone(), group).away(group, options, out);
         self.track(started).map_or(Progress::NoOutcome, Progress::Ended)
     }
 
@@ -312,25 +316,25 @@ impl Commands {
         progress: Progress,
         view: CommandView<'_>,
     ) -> Option<(Arc<str>, TargetOutcome)> {
-        let unit = Unit::new(view, &target.slots);
+        let group = ElectionGroup::new(view, &target.slots);
         let outcome = match progress {
             Progress::NoOutcome => return None,
             Progress::Ended(outcome) => outcome,
-            Progress::EnteredMaintenance => match unit.adverts(now) {
-                Adverts::From(peer, _) if unit.takeovers().has_services() => {
+            Progress::EnteredMaintenance => match group.adverts(now) {
+                AdvertStatus::From(peer, _) if group.takeovers().has_services() => {
                     TargetOutcome::InMaintenanceUnverified(peer)
                 }
                 master => TargetOutcome::InMaintenance(master),
             },
-            Progress::LeftMaintenance if unit.is_fully_up() => TargetOutcome::IsMaster,
-            Progress::LeftMaintenance if unit.is_in_fault() => {
-                TargetOutcome::RejoinedInFault(unit.adverts(now))
+            Progress::LeftMaintenance if group.is_fully_up() => TargetOutcome::IsMaster,
+            Progress::LeftMaintenance if group.is_in_fault() => {
+                TargetOutcome::RejoinedInFault(group.adverts(now))
             }
             Progress::LeftMaintenance => {
-                TargetOutcome::Rejoined(unit.priority(), unit.preempts(), unit.adverts(now))
+                TargetOutcome::Rejoined(group.priority(), group.preempts(), group.adverts(now))
             }
             Progress::MayReturn => {
-                self.track(Switchover::new(now, command, target.name.clone(), unit).back(unit))?
+                self.track(Switchover::new(now, command, target.name.clone(), group).back(group))?
             }
         };
         Some((target.name, outcome))
@@ -341,24 +345,24 @@ impl Commands {
         started.map(|switchover| self.switchovers.push(switchover)).err()
     }
 
-    /// Restores the state of `unit` before `command`. Returns the outcome, unless a switchover reports it later or the
-    /// command has not changed the unit.
+    /// Restores the state of `group` before `command`. Returns the outcome, unless a switchover reports it later or the
+    /// command has not changed the group.
     fn undo(
         &mut self,
         now: Instant,
         command: &OperatorCommand,
         target: &Target,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Option<TargetOutcome> {
-        let prior = self.undo_log.get(command.id, unit)?.clone();
-        let switchover = Switchover::new(now, command, target.name.clone(), unit);
+        let prior = self.undo_log.get(command.id, group)?.clone();
+        let switchover = Switchover::new(now, command, target.name.clone(), group);
         if prior.was_master {
-            self.track(Ok(switchover.reclaim(unit, out)))
-        } else if unit.is_master() && prior.admin.state != AdminState::Ordinary {
-            self.track(switchover.restore(unit, prior.admin, out))
+            self.track(Ok(switchover.reclaim(group, out)))
+        } else if group.is_master() && prior.admin.state != AdminState::Ordinary {
+            self.track(switchover.restore(group, prior.admin, out))
         } else {
-            out.push(unit.set_state(prior.admin));
+            out.push(group.set_state(prior.admin));
             Some(TargetOutcome::Restored)
         }
     }
@@ -366,11 +370,11 @@ impl Commands {
     fn announce(
         &mut self,
         now: Instant,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Option<TargetOutcome> {
-        let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
-        let id = unit.id(slot);
+        let (&slot, instance) = group.slots().iter().zip(group.instances()).next()?;
+        let id = group.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
         Some(if !instance.is_master() || instance.election().is_silent(now) {
             TargetOutcome::NotMaster(instance.state(), instance.adverts(now))
@@ -383,20 +387,20 @@ impl Commands {
         })
     }
 
-    /// Cancels the switchovers of the instance or sync group `unit` that give way to `action`.
+    /// Cancels the switchovers of the instance or sync group `group` that give way to `action`.
     fn cancel(
         &mut self,
         action: OperatorAction,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
-        for id in unit.ids() {
+        for id in group.ids() {
             let gives_way =
                 |switchover: &Switchover| switchover.includes(id) && switchover.is_cancelled_by(action);
             if let Some(index) = self.switchovers.iter().position(gives_way) {
-                if unit.admin_state() == AdminState::Yielding {
-                    out.push(unit.set_state(AdminOverride::default()));
+                if group.admin_state() == AdminState::Yielding {
+                    out.push(group.set_state(AdminOverride::default()));
                 }
                 let switchover = self.switchovers.remove(index);
                 self.finish(switchover, TargetOutcome::Cancelled, view, out);
@@ -427,7 +431,8 @@ impl Commands {
         out: &mut Vec<CommandEffect>,
     ) {
         out.extend(
-            Unit::new(view, &switchover.slots(view.instances)).set_switchover_role(|_| SwitchoverRole::Idle),
+            ElectionGroup::new(view, &switchover.slots(view.instances))
+                .set_switchover_role(|_| SwitchoverRole::Idle),
         );
         if switchover.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
@@ -436,20 +441,19 @@ impl Commands {
     }
 }
 
-/// Whether `action` sets the administrative state of `unit`, so that an earlier command can no longer be undone. A mere
+/// Whether `action` sets the administrative state of `group`, so that an earlier command can no longer be undone. A mere
 /// repetition of `maintenance on` does not count, because a playbook may repeat it during the drain.
-fn sets_admin_state(action: OperatorAction, unit: Unit<'_>) -> bool {
+fn sets_admin_state(action: OperatorAction, group: ElectionGroup<'_>) -> bool {
     match action {
         OperatorAction::EnterMaintenance { force: true, .. } | OperatorAction::LeaveMaintenance => true,
-        OperatorAction::EnterMaintenance { .. }
-        | OperatorAction::VerifiedHandover { maintenance: true, .. } => {
-            unit.admin_state() != AdminState::Maintenance
+        OperatorAction::EnterMaintenance { .. } | OperatorAction::VerifiedMove { maintenance: true, .. } => {
+            group.admin_state() != AdminState::Maintenance
         }
         OperatorAction::SwitchOver { .. }
         | OperatorAction::ForceSwitchOver { .. }
-        | OperatorAction::VerifiedHandover { .. }
-        | OperatorAction::Failover => unit.is_master(),
-        OperatorAction::Return => unit.admin_state() == AdminState::Hold,
+        | OperatorAction::VerifiedMove { .. }
+        | OperatorAction::Failover => group.is_master(),
+        OperatorAction::Return => group.admin_state() == AdminState::Hold,
         OperatorAction::Announce
         | OperatorAction::ConfirmFenced
         | OperatorAction::Service(_)
@@ -459,9 +463,9 @@ fn sets_admin_state(action: OperatorAction, unit: Unit<'_>) -> bool {
 
 /// Returns the maintenance that `command` sets. If the instances are in maintenance already, that keeps its start
 /// time, and also its author and reason unless the command gives a new reason.
-fn renewed_maintenance(command: &OperatorCommand, unit: Unit<'_>) -> AdminOverride {
+fn renewed_maintenance(command: &OperatorCommand, group: ElectionGroup<'_>) -> AdminOverride {
     let mut maintenance = command.with(AdminState::Maintenance);
-    if let Some(AdminOverride { info: earlier, .. }) = unit.maintenance() {
+    if let Some(AdminOverride { info: earlier, .. }) = group.maintenance() {
         let keeps_reason = command.info.reason.is_empty() && !earlier.reason.is_empty();
         let CommandInfo { by, reason, .. } =
             CommandInfo::clone(if keeps_reason { earlier } else { &command.info });

@@ -6,24 +6,24 @@ use std::net::IpAddr;
 use tracing::{info, warn};
 use vrrpd_model::units::{Instant, Priority};
 
-use super::admin::AdminStates;
-use crate::engine::instances::Instances;
-use crate::vrrp::{Adverts, Handover, Peer, Slot, SwitchoverRole};
+use super::admin::AdminStateTable;
+use crate::engine::instances::InstanceTable;
+use crate::vrrp::{AdvertStatus, Handover, Peer, Slot, SwitchoverRole};
 
 /// The holds of one sync group, or of an instance that is in none.
-pub(in crate::engine) struct Holds<'a> {
+pub(in crate::engine) struct HoldReview<'a> {
     now: Instant,
     members: &'a [Slot],
-    instances: &'a Instances,
-    admin: &'a mut AdminStates,
+    instances: &'a InstanceTable,
+    admin: &'a mut AdminStateTable,
 }
 
-impl<'a> Holds<'a> {
+impl<'a> HoldReview<'a> {
     pub(crate) fn new(
         now: Instant,
         members: &'a [Slot],
-        instances: &'a Instances,
-        admin: &'a mut AdminStates,
+        instances: &'a InstanceTable,
+        admin: &'a mut AdminStateTable,
     ) -> Self {
         Self { now, members, instances, admin }
     }
@@ -66,7 +66,7 @@ impl<'a> Holds<'a> {
     }
 
     fn hears_master(&self, slot: Slot) -> bool {
-        matches!(self.instances[slot].adverts(self.now), Adverts::From(..))
+        matches!(self.instances[slot].adverts(self.now), AdvertStatus::From(..))
     }
 
     /// Resumes the hold that a takeover has ended, if the former master has undone its automatic switchover. This node

@@ -12,7 +12,7 @@ use vrrpd_model::units::{Instant, Priority};
 use crate::takeover::coordinator::FailedService;
 use crate::takeover::fence::ConfirmationResult;
 use crate::takeover::services::{Failure, ServiceState};
-use crate::vrrp::{AdminState, Adverts, Conflict, State};
+use crate::vrrp::{AdminState, AdvertStatus, Conflict, State};
 
 /// An operator command for instances, sync groups or services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ impl OperatorCommand {
             && matches!(
                 self.action,
                 OperatorAction::EnterMaintenance { .. }
-                    | OperatorAction::VerifiedHandover { maintenance: true, .. }
+                    | OperatorAction::VerifiedMove { maintenance: true, .. }
             );
         AdminOverride { state, info: self.info.clone(), master_priority: None, covers_node }
     }
@@ -130,7 +130,7 @@ pub enum OperatorAction {
     },
     /// Like [`Self::SwitchOver`], or [`Self::EnterMaintenance`] without `force`, after the next master has reported that
     /// it is healthy. Its priority is then not taken as a sign of failing checks.
-    VerifiedHandover {
+    VerifiedMove {
         /// Remove the VIPs before a peer has become MASTER.
         release: bool,
         /// Enter maintenance mode.
@@ -174,10 +174,10 @@ pub enum TargetOutcome {
     /// The VIPs were not announced, because the last `announce` was less than a second ago.
     TooSoon,
     /// The command requires MASTER. The fields are the instance's actual state and the current master.
-    NotMaster(State, Adverts),
+    NotMaster(State, AdvertStatus),
     /// A peer holds the VIP and has started its services. The fields are that peer, the length of the outage,
     /// and how to move the VIP back.
-    HandedOver(CurrentMaster, Duration, Failback),
+    Moved(CurrentMaster, Duration, Failback),
     /// A peer has advertised for longer than the timeouts of its services, but has not confirmed that they started.
     Unconfirmed {
         /// The source address of the peer's adverts.
@@ -223,18 +223,18 @@ pub enum TargetOutcome {
     /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
     /// The instance is in maintenance mode. The field is the current master.
-    InMaintenance(Adverts),
+    InMaintenance(AdvertStatus),
     /// The instance takes part in the election again. The fields are its priority, whether it preempts, and
     /// the current master.
-    Rejoined(Priority, bool, Adverts),
+    Rejoined(Priority, bool, AdvertStatus),
     /// The instance has left maintenance mode, but is in FAULT. The field is the current master.
-    RejoinedInFault(Adverts),
+    RejoinedInFault(AdvertStatus),
     /// `switchover --back` cannot move the VIPs to an instance in FAULT. The field is the current master.
-    StaysInFault(Adverts),
+    StaysInFault(AdvertStatus),
     IsMaster,
     /// `switchover --back` left the instance in BACKUP: there was no switchover to undo, or the instance did not
     /// preempt the master in time. The fields are its priority and the current master.
-    StaysBackup(Priority, Adverts),
+    StaysBackup(Priority, AdvertStatus),
     /// The result of manually confirming that the named node has been fenced.
     Fenced(Arc<str>, ConfirmationResult),
     /// No `vrrp_takeover` block has fencing configured.
@@ -311,7 +311,7 @@ pub enum Abort {
     PeerStalled(IpAddr),
 }
 
-/// The command that lets this node hold the VIP again after a handover.
+/// The command that lets this node hold the VIP again after a move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Failback {
     /// `maintenance off` on this node.
@@ -335,7 +335,7 @@ pub struct AdminOverride {
     /// The author, reason and time limit of the command.
     #[serde(rename = "remark")]
     pub info: Arc<CommandInfo>,
-    /// With [`AdminState::Hold`], the new master's priority at the handover. The hold ends when the master advertises
+    /// With [`AdminState::Hold`], the new master's priority at the move. The hold ends when the master advertises
     /// less.
     #[serde(default)]
     pub master_priority: Option<Priority>,

@@ -2,7 +2,7 @@
 //!
 //! [`Commands`] reads the instances and `vrrp_takeover` blocks through a [`CommandView`] and returns
 //! [`CommandEffect`]s, which the engine applies. The lasting result of a command is recorded in
-//! [`AdminStates`] or [`ServiceCommands`].
+//! [`AdminStateTable`] or [`ServiceCommands`].
 
 mod admin;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
@@ -21,9 +21,9 @@ mod vip_check;
 mod weights;
 mod yielding;
 
-pub(super) use admin::AdminStates;
+pub(super) use admin::AdminStateTable;
 pub(super) use commands::Commands;
-pub(super) use holds::Holds;
+pub(super) use holds::HoldReview;
 pub(super) use message::Clock;
 pub use message::{
     Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, IncompletePeer, MoveMethod,

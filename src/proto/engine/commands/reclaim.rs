@@ -1,4 +1,4 @@
-//! Takes the VIPs back after a handover to a peer whose checks are probably failing, that lacks a VIP, or that answers
+//! Takes the VIPs back after a move to a peer whose checks are probably failing, that lacks a VIP, or that answers
 //! no client.
 
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::message::{AdminOverride, DegradedPeer, IncompletePeer, TargetOutcome};
-use super::view::{CommandEffect, Unit};
+use super::view::{CommandEffect, ElectionGroup};
 use crate::vrrp::SwitchoverRole;
 
 /// Time for the peer to receive this node's advert and remove the VIPs, before the command returns.
@@ -46,12 +46,12 @@ impl Reclaim {
         now: Instant,
         cause: ReclaimCause,
         overrules: bool,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
-        out.push(unit.set_state(AdminOverride::default()));
-        out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
-        out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
+        out.push(group.set_state(AdminOverride::default()));
+        out.extend(group.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
+        out.push(CommandEffect::Reclaim(group.slots().to_vec()));
 
         let settle_time = if overrules { OVERRULING_SETTLE_TIME } else { SETTLE_TIME };
         Self { cause, phase: Phase::Settling, until: now + settle_time }
@@ -61,10 +61,10 @@ impl Reclaim {
     pub(super) fn futile(
         now: Instant,
         cause: ReclaimCause,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
-        out.push(unit.set_state(AdminOverride::default()));
+        out.push(group.set_state(AdminOverride::default()));
         Self { cause, phase: Phase::Starting, until: now }
     }
 
@@ -73,22 +73,22 @@ impl Reclaim {
     }
 
     /// Returns the command's outcome once this node holds the VIPs again, or has failed to take them back.
-    pub(super) fn advance(&mut self, now: Instant, unit: Unit<'_>) -> Option<TargetOutcome> {
-        let takeovers = unit.takeovers();
+    pub(super) fn advance(&mut self, now: Instant, group: ElectionGroup<'_>) -> Option<TargetOutcome> {
+        let takeovers = group.takeovers();
         if self.phase == Phase::Settling {
             if now < self.until {
                 return None;
             }
             self.phase = Phase::Starting;
-            self.until = now + unit.return_timeout() + takeovers.time_to_take_over();
+            self.until = now + group.return_timeout() + takeovers.time_to_take_over();
         }
-        let is_back = unit.is_fully_up();
-        let has_failed = if unit.is_master() { takeovers.is_start_stalled() } else { !unit.needs_lease() };
+        let is_back = group.is_fully_up();
+        let has_failed = if group.is_master() { takeovers.is_start_stalled() } else { !group.needs_lease() };
         (is_back || has_failed || now >= self.until).then(|| match &self.cause {
             ReclaimCause::Degraded(peer) => TargetOutcome::PeerDegraded { peer: *peer, is_back },
             ReclaimCause::Incomplete(peer) => TargetOutcome::PeerLacksVips { peer: peer.clone(), is_back },
             ReclaimCause::Undo if is_back => TargetOutcome::IsMaster,
-            ReclaimCause::Undo => unit.stays_backup(now),
+            ReclaimCause::Undo => group.stays_backup(now),
         })
     }
 }

@@ -11,8 +11,8 @@ use vrrpd_model::units::Instant;
 
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
-use super::view::{CommandEffect, Unit};
-use crate::vrrp::{AdminState, Adverts, Peer, State};
+use super::view::{CommandEffect, ElectionGroup};
+use crate::vrrp::{AdminState, AdvertStatus, Peer, State};
 
 /// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
@@ -46,12 +46,12 @@ impl ServiceMove {
     /// Begins to move the services of an instance or sync group from this node, which is MASTER, to a peer.
     pub(super) fn away(
         now: Instant,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         final_state: AdminOverride,
         force: bool,
         release: bool,
     ) -> Self {
-        let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
+        let until = now + group.takeovers().time_to_stop() + group.election_timeout();
         Self {
             phase: Phase::Stopping,
             since: now,
@@ -64,8 +64,8 @@ impl ServiceMove {
     }
 
     /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
-    pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
-        let until = now + unit.takeovers().time_to_take_over();
+    pub(super) fn starting(now: Instant, group: ElectionGroup<'_>) -> Self {
+        let until = now + group.takeovers().time_to_take_over();
         let final_state = AdminOverride::default();
         Self {
             phase: Phase::Starting(None),
@@ -109,94 +109,94 @@ impl ServiceMove {
     pub(super) fn advance(
         &mut self,
         now: Instant,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Option<TargetOutcome> {
         match &self.phase {
             Phase::Stopping => {
-                self.await_stop(now, unit, out);
+                self.await_stop(now, group, out);
                 None
             }
-            Phase::AwaitingPeer(_) => self.await_peer(now, unit, out),
+            Phase::AwaitingPeer(_) => self.await_peer(now, group, out),
             Phase::Starting(abort) => {
-                let is_up = unit.is_fully_up();
+                let is_up = group.is_fully_up();
                 let is_over =
-                    is_up || !unit.is_master() || unit.takeovers().is_start_stalled() || now >= self.until;
+                    is_up || !group.is_master() || group.takeovers().is_start_stalled() || now >= self.until;
                 is_over.then(|| match abort {
                     Some(abort) => TargetOutcome::RolledBack(abort.clone(), is_up),
                     None if is_up => TargetOutcome::IsMaster,
                     // The old master has refused the preemption, because one of its services failed to stop.
-                    None if unit.follows_a_master() => unit.stays_backup(now),
-                    None => TargetOutcome::NotStarted(unit.takeovers().start_error()),
+                    None if group.follows_a_master() => group.stays_backup(now),
+                    None => TargetOutcome::NotStarted(group.takeovers().start_error()),
                 })
             }
         }
     }
 
-    fn await_stop(&mut self, now: Instant, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
-        let takeovers = unit.takeovers();
+    fn await_stop(&mut self, now: Instant, group: ElectionGroup<'_>, out: &mut Vec<CommandEffect>) {
+        let takeovers = group.takeovers();
         // A node that has lost its link or its lease meanwhile has released the VIP already.
-        if unit.is_master() {
+        if group.is_master() {
             if takeovers.cannot_stop() && !self.force && !takeovers.can_be_fenced() {
-                return self.undo(now, unit, Abort::StopFailed(takeovers.stop_error()));
+                return self.undo(now, group, Abort::StopFailed(takeovers.stop_error()));
             }
             if !takeovers.is_stopped() {
                 if now < self.until {
                     return;
                 }
                 if !self.is_final() {
-                    return self.undo(now, unit, Abort::StopTimedOut);
+                    return self.undo(now, group, Abort::StopTimedOut);
                 }
             }
         }
         // With `Hold` this node takes the VIP back if no peer keeps it.
         let state = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
-        out.extend(unit.release(self.final_state.with(state)));
+        out.extend(group.release(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
-        let is_clean = unit.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
+        let is_clean = group.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
         let is_brief = self.release && self.is_final() && is_clean;
         let brief =
-            unit.instances().map(|instance| instance.election().successor_wait()).max().filter(|_| is_brief);
-        self.until = now + brief.unwrap_or_else(|| time_to_elect(unit));
+            group.instances().map(|instance| instance.election().successor_wait()).max().filter(|_| is_brief);
+        self.until = now + brief.unwrap_or_else(|| time_to_elect(group));
     }
 
     fn await_peer(
         &mut self,
         now: Instant,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) -> Option<TargetOutcome> {
-        let takeovers = unit.takeovers();
+        let takeovers = group.takeovers();
         // The members of a sync group see the same peer under different addresses, so one member decides.
-        let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
+        let (&first, instance) = group.slots().iter().zip(group.instances()).next()?;
         let master = match (instance.state(), instance.adverts(now)) {
             // A master with a fault enters FAULT as soon as it releases the VIP.
-            (State::Fault, Adverts::From(address, priority)) => Some(Peer { address, priority }),
+            (State::Fault, AdvertStatus::From(address, priority)) => Some(Peer { address, priority }),
             _ => instance.election().backup().active_master(),
         };
         let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
         let change = watch.observe(master.map(|peer| peer.address));
         let abort = watch.last_failed().map_or(Abort::NoPeer, Abort::PeerFailed);
-        if unit.is_master() {
-            self.undo(now, unit, abort);
+        if group.is_master() {
+            self.undo(now, group, abort);
             return None;
         }
         match change {
             Some(PeerChange::Began) => {
                 let may_fence = watch.has_changed_peer() || takeovers.has_failed_stop();
                 let fencing = if may_fence { takeovers.time_to_fence() } else { Duration::ZERO };
-                self.until = now + fencing + takeovers.time_to_start_or_resign() + unit.election_timeout();
+                self.until = now + fencing + takeovers.time_to_start_or_resign() + group.election_timeout();
                 self.start_extension = takeovers.start_extension();
             }
             Some(PeerChange::Failed) => {
                 out.push(CommandEffect::DeferToBackups(first));
-                self.until = now + time_to_elect(unit);
+                self.until = now + time_to_elect(group);
             }
             Some(PeerChange::Exhausted) | None => {}
         }
-        let is_confirmed = is_confirmed(watch, unit);
+        let is_confirmed = is_confirmed(watch, group);
         // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
-        let is_stalled = !watch.has_announcement() && expects_announcement(unit);
+        let is_stalled = !watch.has_announcement() && expects_announcement(group);
         if now >= self.until && is_stalled && master.is_some() && !self.is_final() {
             // Undoing the move would discard a slow start that the peer still allows.
             self.until = self.until + std::mem::take(&mut self.start_extension);
@@ -210,22 +210,22 @@ impl ServiceMove {
             if self.is_final() {
                 return Some(TargetOutcome::ForcedOut(abort));
             }
-            out.push(unit.set_state(AdminOverride::default()));
+            out.push(group.set_state(AdminOverride::default()));
             return Some(TargetOutcome::RolledBack(abort, false));
         };
         if !(is_late || (is_confirmed && takeovers.is_stopped())) {
             return None;
         }
         if is_stalled && !self.is_final() {
-            out.push(unit.set_state(AdminOverride::default()));
+            out.push(group.set_state(AdminOverride::default()));
             return Some(TargetOutcome::RolledBack(Abort::PeerStalled(peer), false));
         }
-        out.push(unit.set_state(self.final_state.clone()));
-        let failback = unit.failback(&self.final_state);
+        out.push(group.set_state(self.final_state.clone()));
+        let failback = group.failback(&self.final_state);
         Some(if is_stalled {
             TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {
-            TargetOutcome::HandedOver(Some((peer, priority)), now.since(self.since), failback)
+            TargetOutcome::Moved(Some((peer, priority)), now.since(self.since), failback)
         } else {
             TargetOutcome::Unconfirmed {
                 peer,
@@ -238,8 +238,8 @@ impl ServiceMove {
 
     /// Rolls the switchover back by starting the services on this node again. The instances are still MASTER,
     /// in the default administrative state.
-    fn undo(&mut self, now: Instant, unit: Unit<'_>, abort: Abort) {
-        if let Some(takeover) = unit.takeovers().with_services().next() {
+    fn undo(&mut self, now: Instant, group: ElectionGroup<'_>, abort: Abort) {
+        if let Some(takeover) = group.takeovers().with_services().next() {
             let name = takeover.name();
             match &abort {
                 Abort::StopFailed(_) | Abort::StopTimedOut => {
@@ -253,21 +253,21 @@ impl ServiceMove {
                 Abort::NoPeer => info!("({name}) handover aborted: no peer took over; taking the VIP back"),
             }
         }
-        *self = Self { phase: Phase::Starting(Some(abort)), ..Self::starting(now, unit) };
+        *self = Self { phase: Phase::Starting(Some(abort)), ..Self::starting(now, group) };
     }
 }
 
 /// Whether the peer has confirmed, by its readiness announcements, that it has started all services that the
 /// switchover moves.
-fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
-    let mut takeovers = unit.takeovers().with_services();
-    takeovers.all(|takeover| takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot))))
+fn is_confirmed(watch: &PeerWatch, group: ElectionGroup<'_>) -> bool {
+    let mut takeovers = group.takeovers().with_services();
+    takeovers.all(|takeover| takeover.members().iter().any(|slot| watch.is_confirmed(group.id(*slot))))
 }
 
 /// Whether the new master's gratuitous ARP or neighbour advertisements are expected to reach this node. They
 /// are not expected with unicast VRRP, which is common on networks without broadcast.
-fn expects_announcement(unit: Unit<'_>) -> bool {
-    unit.instances().any(|instance| {
+fn expects_announcement(group: ElectionGroup<'_>) -> bool {
+    group.instances().any(|instance| {
         matches!(instance.settings().transport, Transport::Multicast { .. })
             && !instance.vips().announceable().is_empty()
     })
@@ -275,6 +275,6 @@ fn expects_announcement(unit: Unit<'_>) -> bool {
 
 /// Returns how long a backup may need to start advertising. This includes the lease TTL, because a dead
 /// master's lease has to expire first.
-fn time_to_elect(unit: Unit<'_>) -> Duration {
-    unit.election_timeout() + unit.takeovers().lease_ttl()
+fn time_to_elect(group: ElectionGroup<'_>) -> Duration {
+    group.election_timeout() + group.takeovers().lease_ttl()
 }

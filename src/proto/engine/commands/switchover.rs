@@ -13,15 +13,15 @@ use super::message::{
 use super::reclaim::{Reclaim, ReclaimCause};
 use super::service_move::ServiceMove;
 use super::unheard::REPORT_VALIDITY;
-use super::view::{CommandEffect, CommandView, Unit};
+use super::view::{CommandEffect, CommandView, ElectionGroup};
 use super::vip_check::VipCheck;
 use super::weights::degraded_priorities;
 use super::yielding::YieldConditions;
-use crate::engine::instances::Instances;
+use crate::engine::instances::InstanceTable;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{
-    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, MovePurpose, Slot,
-    State, SwitchoverRole,
+    AdminState, AdvertStatus, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, MovePurpose,
+    Slot, State, SwitchoverRole,
 };
 
 /// How much longer an automatic switchover waits for a successor, so that a poll can show one whose adverts are dropped.
@@ -96,17 +96,22 @@ enum Stage {
 impl Switchover {
     /// Creates a switchover for one instance or sync group. A method such as [`Self::away`] must
     /// then begin it.
-    pub(super) fn new(now: Instant, command: &OperatorCommand, name: Arc<str>, unit: Unit<'_>) -> Self {
+    pub(super) fn new(
+        now: Instant,
+        command: &OperatorCommand,
+        name: Arc<str>,
+        group: ElectionGroup<'_>,
+    ) -> Self {
         Self {
             number: command.id,
             name,
-            members: unit.ids().collect(),
+            members: group.ids().collect(),
             stage: Stage::Returning,
             since: now,
-            until: now + unit.election_timeout(),
+            until: now + group.election_timeout(),
             final_state: command.with(AdminState::Ordinary),
             is_final: false,
-            split_brain: unit.split_brain(),
+            split_brain: group.split_brain(),
             vip_check: None,
             is_touched: true,
             outcomes: Vec::new(),
@@ -117,11 +122,11 @@ impl Switchover {
     /// the error if it ends at once.
     pub(super) fn away(
         mut self,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         SwitchoverOptions { release, force, is_verified, is_urgent, state }: SwitchoverOptions,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
-        let takeovers = unit.takeovers();
+        let takeovers = group.takeovers();
         self.final_state.state = state;
         self.is_final = force && state == AdminState::Maintenance;
         if !self.is_final && takeovers.is_pinned() {
@@ -139,8 +144,8 @@ impl Switchover {
             return Err(TargetOutcome::LeaseUnavailable(error));
         }
         if release && self.is_final && !takeovers.has_services() {
-            out.push(unit.set_state(self.final_state.clone()));
-            return Err(TargetOutcome::InMaintenance(Adverts::Unknown));
+            out.push(group.set_state(self.final_state.clone()));
+            return Err(TargetOutcome::InMaintenance(AdvertStatus::Unknown));
         }
         let purpose = match state {
             AdminState::Maintenance => MovePurpose::Maintenance,
@@ -149,10 +154,10 @@ impl Switchover {
         };
         info!("({}) handing the VIPs over to another node", self.name);
         let trusts_peer = force || is_verified;
-        self.vip_check = (!trusts_peer).then(|| VipCheck::new(unit));
+        self.vip_check = (!trusts_peer).then(|| VipCheck::new(group));
         // The peer runs `notify_master` even if it is refused, so such a script must then run here again.
-        let may_stay_master = !trusts_peer && !unit.may_move_cloud_address();
-        out.extend(unit.set_switchover_role(|instance| {
+        let may_stay_master = !trusts_peer && !group.may_move_cloud_address();
+        out.extend(group.set_switchover_role(|instance| {
             let priority = instance.election().priority();
             let degraded = degraded_priorities(instance.settings());
             // A node that is degraded itself, such as after a service failure, could not keep the VIPs from that peer.
@@ -161,33 +166,33 @@ impl Switchover {
                 purpose,
                 is_release: release,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
-                needs_all_vips_below: (may_stay_master && unit.needs_all_vips(instance)).then_some(priority),
+                needs_all_vips_below: (may_stay_master && group.needs_all_vips(instance)).then_some(priority),
             }
         }));
         let conditions = YieldConditions {
             release,
-            preempts: unit.preempts(),
-            has_owner: unit.has_owner(),
+            preempts: group.preempts(),
+            has_owner: group.has_owner(),
             has_takeover: !takeovers.is_empty(),
         };
         self.stage = if conditions.can_yield() && !is_urgent {
-            out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
+            out.push(group.set_state(self.final_state.with(AdminState::Yielding)));
             Stage::Yielding
         } else if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
-            Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force, release))
+            Stage::Services(ServiceMove::away(self.since, group, self.final_state.clone(), force, release))
         } else if !takeovers.is_empty() {
             self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping
-        } else if purpose == MovePurpose::Failover && !unit.is_stalled(self.since) {
+        } else if purpose == MovePurpose::Failover && !group.is_stalled(self.since) {
             // Even without `fast_handover`: only the observer may be at fault, so the VIPs must not be on no node.
-            out.extend(unit.offer(self.since + POLL_TIME, self.final_state.clone()));
+            out.extend(group.offer(self.since + POLL_TIME, self.final_state.clone()));
             Stage::Offered
-        } else if !release && unit.can_offer_vips(self.since) {
-            out.extend(unit.offer(self.since, self.final_state.with(AdminState::Hold)));
+        } else if !release && group.can_offer_vips(self.since) {
+            out.extend(group.offer(self.since, self.final_state.with(AdminState::Hold)));
             Stage::Offered
         } else {
-            out.extend(unit.release(self.final_state.with(AdminState::Hold)));
+            out.extend(group.release(self.final_state.with(AdminState::Hold)));
             Stage::Released
         };
         Ok(self)
@@ -195,18 +200,18 @@ impl Switchover {
 
     /// Begins to wait for this node to become MASTER after `vrrpd switchover --back`. Returns the command's
     /// outcome as the error if it ends at once.
-    pub(super) fn back(mut self, unit: Unit<'_>) -> Result<Self, TargetOutcome> {
-        if !unit.preempts() {
-            return Err(unit.stays_backup(self.since));
+    pub(super) fn back(mut self, group: ElectionGroup<'_>) -> Result<Self, TargetOutcome> {
+        if !group.preempts() {
+            return Err(group.stays_backup(self.since));
         }
-        self.until = self.since + unit.return_timeout();
+        self.until = self.since + group.return_timeout();
         Ok(self)
     }
 
     /// Begins to undo a move to a peer, by taking the VIPs back at once.
-    pub(super) fn reclaim(mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) -> Self {
-        let overrules = unit.admin_override().is_automatic_hold() && !unit.outranks_master();
-        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, ReclaimCause::Undo, overrules, unit, out));
+    pub(super) fn reclaim(mut self, group: ElectionGroup<'_>, out: &mut Vec<CommandEffect>) -> Self {
+        let overrules = group.admin_override().is_automatic_hold() && !group.outranks_master();
+        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, ReclaimCause::Undo, overrules, group, out));
         self
     }
 
@@ -214,13 +219,13 @@ impl Switchover {
     /// as the error if it ends at once.
     pub(super) fn restore(
         mut self,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         prior: AdminOverride,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
         let options = SwitchoverOptions::urgent(prior.state);
         self.final_state = AdminOverride { master_priority: None, ..prior };
-        self.away(unit, options, out)
+        self.away(group, options, out)
     }
 
     pub(super) fn number(&self) -> u32 {
@@ -232,7 +237,7 @@ impl Switchover {
     }
 
     /// Returns the slots of the switchover's instances that are still configured.
-    pub(super) fn slots(&self, instances: &Instances) -> Vec<Slot> {
+    pub(super) fn slots(&self, instances: &InstanceTable) -> Vec<Slot> {
         instances.slots_of(&self.members)
     }
 
@@ -266,7 +271,7 @@ impl Switchover {
             }
             OperatorAction::SwitchOver { release }
             | OperatorAction::ForceSwitchOver { release }
-            | OperatorAction::VerifiedHandover { release, .. }
+            | OperatorAction::VerifiedMove { release, .. }
             | OperatorAction::EnterMaintenance { release, .. } => {
                 release && matches!(self.stage, Stage::Yielding)
             }
@@ -319,7 +324,7 @@ impl Switchover {
         &mut self,
         interface: IfIndex,
         received: &ReceivedClaim,
-        instances: &Instances,
+        instances: &InstanceTable,
     ) {
         let Stage::Services(services) = &mut self.stage else { return };
         let Some(watch) = services.watch() else { return };
@@ -337,29 +342,29 @@ impl Switchover {
     /// in `out` before [`Self::advance`] is called.
     pub(crate) fn next_stage(&mut self, now: Instant, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
         let slots = self.slots(view.instances);
-        let unit = Unit::new(view, &slots);
+        let group = ElectionGroup::new(view, &slots);
         // This comes first, because the role `Refused` does not tell why the peer was refused.
         if let Some(check) = &mut self.vip_check
-            && let Some(peer) = check.examine(now, unit)
+            && let Some(peer) = check.examine(now, group)
         {
             let own_priority = check.own_priority();
-            return self.refuse_incomplete(now, peer, own_priority, unit, out);
+            return self.refuse_incomplete(now, peer, own_priority, group, out);
         }
-        if let Some(peer) = unit.degraded_peer() {
-            return self.refuse_degraded(now, peer, unit, out);
+        if let Some(peer) = group.degraded_peer() {
+            return self.refuse_degraded(now, peer, group, out);
         }
 
         match self.stage {
-            Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
+            Stage::Stopping if group.is_master() && group.takeovers().is_stopped() => {
                 self.stage = Stage::Released;
                 self.since = now;
                 // With a short advert interval, the wait for a peer's lease outlasts an election.
-                let wait = unit.instances().map(|instance| instance.election().successor_wait()).max();
-                self.until = now + wait.unwrap_or_default() + unit.election_timeout();
-                out.extend(unit.release(self.final_state.with(AdminState::Hold)));
+                let wait = group.instances().map(|instance| instance.election().successor_wait()).max();
+                self.until = now + wait.unwrap_or_default() + group.election_timeout();
+                out.extend(group.release(self.final_state.with(AdminState::Hold)));
             }
             // The VIPs were removed without a successor for each of them, so there is an outage to report.
-            Stage::Offered if !unit.is_master() && !unit.follows_a_master() => {
+            Stage::Offered if !group.is_master() && !group.follows_a_master() => {
                 self.stage = Stage::Released;
                 self.since = now;
                 if self.final_state.is_automatic_hold() {
@@ -367,36 +372,36 @@ impl Switchover {
                     out.push(CommandEffect::AwaitReportedMaster(slots.clone()));
                 }
             }
-            Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
-                self.stage = Stage::Services(ServiceMove::starting(now, unit));
+            Stage::Returning if group.is_master() && group.takeovers().has_services() => {
+                self.stage = Stage::Services(ServiceMove::starting(now, group));
             }
             _ => {}
         }
     }
 
-    /// Undoes the handover to a peer whose checks are probably failing.
+    /// Undoes the move to a peer whose checks are probably failing.
     fn refuse_degraded(
         &mut self,
         now: Instant,
         peer: DegradedPeer,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
         warn!(
             "({}) handover aborted: {} has priority {}, so its checks are probably failing; taking the VIP back",
             self.name, peer.address, peer.priority
         );
-        let reclaim = Reclaim::begin(now, ReclaimCause::Degraded(peer), false, unit, out);
+        let reclaim = Reclaim::begin(now, ReclaimCause::Degraded(peer), false, group, out);
         self.abort(reclaim, out);
     }
 
-    /// Undoes the handover to a peer that lacks a VIP. `own_priority` is this node's before the switchover.
+    /// Undoes the move to a peer that lacks a VIP. `own_priority` is this node's before the switchover.
     fn refuse_incomplete(
         &mut self,
         now: Instant,
         peer: IncompletePeer,
         own_priority: Priority,
-        unit: Unit<'_>,
+        group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
         warn!("({}) handover aborted: {} does not advertise all VIPs of this node", self.name, peer.address);
@@ -406,9 +411,9 @@ impl Switchover {
 
         let cause = ReclaimCause::Incomplete(peer);
         let reclaim = if is_futile {
-            Reclaim::futile(now, cause, unit, out)
+            Reclaim::futile(now, cause, group, out)
         } else {
-            Reclaim::begin(now, cause, overrules, unit, out)
+            Reclaim::begin(now, cause, overrules, group, out)
         };
         self.abort(reclaim, out);
     }
@@ -432,17 +437,17 @@ impl Switchover {
         if slots.is_empty() {
             return Some(TargetOutcome::Removed);
         }
-        let unit = Unit::new(view, &slots);
+        let group = ElectionGroup::new(view, &slots);
         if let Stage::Reclaiming(reclaim) = &mut self.stage {
-            return reclaim.advance(now, unit);
+            return reclaim.advance(now, group);
         }
         if self.vip_deadline().is_some() {
             return None;
         }
         if let Stage::Services(services) = &mut self.stage {
             let has_released = services.awaits_peer();
-            let outcome = services.advance(now, unit, out)?;
-            let takeovers = unit.takeovers();
+            let outcome = services.advance(now, group, out)?;
+            let takeovers = group.takeovers();
             if has_released && takeovers.has_failed_stop() {
                 let is_accepted = services.is_forced() || takeovers.can_be_fenced();
                 let warning = TargetOutcome::LeftRunning { error: takeovers.stop_error(), is_accepted };
@@ -450,24 +455,24 @@ impl Switchover {
             }
             return Some(outcome);
         }
-        if let Some(deadline) = unit.handover_deadline() {
+        if let Some(deadline) = group.handover_deadline() {
             self.until = self.until.max(deadline);
             return None;
         }
-        let outcome = self.outcome(now, unit)?;
+        let outcome = self.outcome(now, group)?;
         match outcome {
-            TargetOutcome::HandedOver(..) => {
-                out.push(unit.set_state(self.final_state.clone()));
-                if unit.instances().any(|instance| instance.has_seen_other_vips(now)) {
+            TargetOutcome::Moved(..) => {
+                out.push(group.set_state(self.final_state.clone()));
+                if group.instances().any(|instance| instance.has_seen_other_vips(now)) {
                     self.outcomes.push((self.name.clone(), TargetOutcome::OtherVips));
                 }
             }
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
-                out.push(unit.set_state(self.final_state.clone()));
+                out.push(group.set_state(self.final_state.clone()));
                 return Some(TargetOutcome::ForcedOut(Abort::NoPeer));
             }
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
-                out.push(unit.set_state(AdminOverride::default()))
+                out.push(group.set_state(AdminOverride::default()))
             }
             _ => {}
         }
@@ -475,13 +480,12 @@ impl Switchover {
     }
 
     /// Returns the outcome of a switchover without services, or `None` while it is in progress.
-    fn outcome(&self, now: Instant, unit: Unit<'_>) -> Option<TargetOutcome> {
-        let is_master = unit.is_master();
-        let master = unit.current_master();
+    fn outcome(&self, now: Instant, group: ElectionGroup<'_>) -> Option<TargetOutcome> {
+        let is_master = group.is_master();
+        let master = group.current_master();
         let is_late = now >= self.until;
         let elapsed = now.since(self.since);
-        let handed_over =
-            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(&self.final_state));
+        let handed_over = |outage| TargetOutcome::Moved(master, outage, group.failback(&self.final_state));
         match self.stage {
             Stage::Services(_) | Stage::Reclaiming(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
@@ -490,32 +494,32 @@ impl Switchover {
             Stage::Offered if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Offer)),
             Stage::Offered => Some(handed_over(Duration::ZERO)),
             Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Release)),
-            Stage::Released if unit.has_reported_master() => Some(handed_over(Duration::ZERO)),
+            Stage::Released if group.has_reported_master() => Some(handed_over(Duration::ZERO)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
-                is_late.then(|| unit.not_master(now))
+                is_late.then(|| group.not_master(now))
             }
             Stage::Stopping | Stage::Yielding => {
-                (is_late || !unit.awaits_priority()).then(|| handed_over(Duration::ZERO))
+                (is_late || !group.awaits_priority()).then(|| handed_over(Duration::ZERO))
             }
             Stage::Released => {
                 let is_settled = |member: &Instance| {
                     member.election().backup().follows_a_master() || member.state() == State::Fault
                 };
-                (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
+                (is_late || group.instances().all(is_settled)).then(|| handed_over(elapsed))
             }
             Stage::Returning if is_master => Some(TargetOutcome::IsMaster),
-            Stage::Returning => is_late.then(|| unit.stays_backup(now)),
+            Stage::Returning => is_late.then(|| group.stays_backup(now)),
         }
     }
 
     /// Updates the advice in a switchover's `outcome` on how to move the VIPs back. Call this after the final
     /// administrative state has been set, because until then the node may still have priority 1.
     pub(crate) fn update_failback(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
-        if let TargetOutcome::HandedOver(.., way_back)
-        | TargetOutcome::Unconfirmed { failback: way_back, .. } = outcome
+        if let TargetOutcome::Moved(.., way_back) | TargetOutcome::Unconfirmed { failback: way_back, .. } =
+            outcome
         {
-            *way_back = Unit::new(view, &self.slots(view.instances)).failback(&self.final_state);
+            *way_back = ElectionGroup::new(view, &self.slots(view.instances)).failback(&self.final_state);
         }
     }
 
@@ -531,7 +535,7 @@ impl Switchover {
                 Some(conflict),
             ) => TargetOutcome::SplitBrain(conflict),
             (TargetOutcome::ForcedOut(Abort::NoPeer), Some(_)) => {
-                TargetOutcome::InMaintenance(Adverts::Unknown)
+                TargetOutcome::InMaintenance(AdvertStatus::Unknown)
             }
             (outcome, _) => outcome,
         };

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::message::AdminOverride;
-use super::view::Unit;
+use super::view::ElectionGroup;
 use crate::vrrp::InstanceId;
 
 /// The state of an instance or sync group before a command.
@@ -18,11 +18,11 @@ pub(super) struct PriorState {
 pub(super) struct UndoLog(FxHashMap<InstanceId, PriorState>);
 
 impl UndoLog {
-    /// Records the state of `unit` before `command` changes it. An earlier command for the unit can no longer be undone,
+    /// Records the state of `group` before `command` changes it. An earlier command for the group can no longer be undone,
     /// for any of its instances.
-    pub(super) fn record(&mut self, command: u32, unit: Unit<'_>) {
-        let prior = PriorState { command, was_master: unit.is_master(), admin: unit.admin_override() };
-        for id in unit.ids() {
+    pub(super) fn record(&mut self, command: u32, group: ElectionGroup<'_>) {
+        let prior = PriorState { command, was_master: group.is_master(), admin: group.admin_override() };
+        for id in group.ids() {
             if let Some(earlier) = self.0.remove(&id).filter(|earlier| earlier.command != command) {
                 self.0.retain(|_, other| other.command != earlier.command);
             }
@@ -34,8 +34,8 @@ impl UndoLog {
         self.0.values().any(|prior| prior.command == command)
     }
 
-    /// Returns the state of `unit` before `command`, if that has changed it.
-    pub(super) fn get(&self, command: u32, unit: Unit<'_>) -> Option<&PriorState> {
-        unit.ids().find_map(|id| self.0.get(&id).filter(|prior| prior.command == command))
+    /// Returns the state of `group` before `command`, if that has changed it.
+    pub(super) fn get(&self, command: u32, group: ElectionGroup<'_>) -> Option<&PriorState> {
+        group.ids().find_map(|id| self.0.get(&id).filter(|prior| prior.command == command))
     }
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 use vrrpd_model::units::{Instant, Priority};
 
-use super::admin::AdminStates;
+use super::admin::AdminStateTable;
 use super::message::{AdminOverride, CurrentMaster, DegradedPeer, Failback, TargetOutcome};
 use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
-use crate::engine::instances::Instances;
+use crate::engine::instances::InstanceTable;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{
-    AdminState, Adverts, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole, fast_handover,
+    AdminState, AdvertStatus, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole, fast_handover,
     may_move_cloud_address,
 };
 
@@ -47,20 +47,20 @@ pub(in crate::engine) enum CommandEffect {
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct CommandView<'a> {
     pub(in crate::engine) model: &'a Model,
-    pub(in crate::engine) instances: &'a Instances,
+    pub(in crate::engine) instances: &'a InstanceTable,
     pub(in crate::engine) groups: &'a SyncGroups,
-    pub(in crate::engine) admin: &'a AdminStates,
+    pub(in crate::engine) admin: &'a AdminStateTable,
     pub(in crate::engine) takeovers: &'a Coordinator,
 }
 
-/// The instances that a command moves together: a sync group, or one instance without a group.
+/// The instances that a command moves together: a sync group, or one instance that is in none.
 #[derive(Clone, Copy)]
-pub(super) struct Unit<'a> {
+pub(super) struct ElectionGroup<'a> {
     view: CommandView<'a>,
     slots: &'a [Slot],
 }
 
-impl<'a> Unit<'a> {
+impl<'a> ElectionGroup<'a> {
     pub(super) fn new(view: CommandView<'a>, slots: &'a [Slot]) -> Self {
         Self { view, slots }
     }
@@ -90,7 +90,7 @@ impl<'a> Unit<'a> {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
-    /// Returns the engine requests for a handover: set the instances' administrative state, then release their VIPs.
+    /// Returns the engine requests for a move: set the instances' administrative state, then release their VIPs.
     pub(super) fn release(self, state: AdminOverride) -> [CommandEffect; 2] {
         [self.set_state(state), CommandEffect::Release(self.slots.to_vec())]
     }
@@ -225,13 +225,16 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the master whose adverts any of the instances receives, even in FAULT.
-    pub(super) fn adverts(self, now: Instant) -> Adverts {
-        let rank = |adverts: &Adverts| match adverts {
-            Adverts::From(..) => 0,
-            Adverts::Unknown => 1,
-            Adverts::Absent => 2,
+    pub(super) fn adverts(self, now: Instant) -> AdvertStatus {
+        let rank = |adverts: &AdvertStatus| match adverts {
+            AdvertStatus::From(..) => 0,
+            AdvertStatus::Unknown => 1,
+            AdvertStatus::Absent => 2,
         };
-        self.instances().map(|instance| instance.adverts(now)).min_by_key(rank).unwrap_or(Adverts::Unknown)
+        self.instances()
+            .map(|instance| instance.adverts(now))
+            .min_by_key(rank)
+            .unwrap_or(AdvertStatus::Unknown)
     }
 
     pub(super) fn is_in_fault(self) -> bool {
@@ -284,7 +287,7 @@ impl<'a> Unit<'a> {
             let adverts = u32::from(settings.down_timer_adverts) + 1;
             settings.advert_interval.duration() * adverts + Duration::from_secs(1) + delay
         };
-        self.settings().map(timeout).max().unwrap_or_default() + self.takeovers().handover_extension()
+        self.settings().map(timeout).max().unwrap_or_default() + self.takeovers().move_extension()
     }
 
     /// Returns the command that moves the VIPs back to this node after a switchover that ended in the

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::{Instant, Priority};
 
 use super::message::IncompletePeer;
-use super::view::Unit;
+use super::view::ElectionGroup;
 use crate::vrrp::{Instance, Peer, State, SwitchoverRole};
 
 /// The check for one switchover.
@@ -18,8 +18,8 @@ pub(super) struct VipCheck {
 }
 
 impl VipCheck {
-    pub(super) fn new(unit: Unit<'_>) -> Self {
-        Self { own_priority: unit.priority(), deadline: None }
+    pub(super) fn new(group: ElectionGroup<'_>) -> Self {
+        Self { own_priority: group.priority(), deadline: None }
     }
 
     pub(super) fn own_priority(&self) -> Priority {
@@ -32,8 +32,8 @@ impl VipCheck {
     }
 
     /// Returns the peer that is taking over, once it is known to lack a VIP.
-    pub(super) fn examine(&mut self, now: Instant, unit: Unit<'_>) -> Option<IncompletePeer> {
-        for instance in unit.instances().filter(|instance| unit.needs_all_vips(instance)) {
+    pub(super) fn examine(&mut self, now: Instant, group: ElectionGroup<'_>) -> Option<IncompletePeer> {
+        for instance in group.instances().filter(|instance| group.needs_all_vips(instance)) {
             if let Some(Peer { address, priority }) = successor(instance)
                 && !instance.unlisted_vips().is_empty()
             {
@@ -45,14 +45,14 @@ impl VipCheck {
             }
         }
 
-        let missing = vips_without_master(unit);
-        let Some((address, priority)) = unit.current_master().filter(|_| !missing.is_empty()) else {
+        let missing = vips_without_master(group);
+        let Some((address, priority)) = group.current_master().filter(|_| !missing.is_empty()) else {
             self.deadline = None;
             return None;
         };
 
         // A peer on which the members are in no sync group takes them over one by one.
-        let deadline = *self.deadline.get_or_insert(now + unit.election_timeout());
+        let deadline = *self.deadline.get_or_insert(now + group.election_timeout());
         (now >= deadline).then_some(IncompletePeer { address, priority, missing })
     }
 }
@@ -66,13 +66,13 @@ fn successor(instance: &Instance) -> Option<Peer> {
 }
 
 /// Returns the VIPs of the sync group members that have left MASTER, and for which no peer has advertised.
-fn vips_without_master(unit: Unit<'_>) -> Vec<IpAddr> {
+fn vips_without_master(group: ElectionGroup<'_>) -> Vec<IpAddr> {
     let mut vips = Vec::new();
-    if unit.allows_other_groups() {
+    if group.allows_other_groups() {
         return vips;
     }
 
-    for instance in unit.instances() {
+    for instance in group.instances() {
         if instance.state() == State::Backup && !instance.election().backup().follows_a_master() {
             vips.extend(instance.settings().all_addresses().map(|vip| vip.prefix.address()));
         }

@@ -25,7 +25,7 @@ pub struct DefaultRoute {
 
 /// The last default route that the host has had in each address family.
 #[derive(Debug, Default)]
-pub struct DefaultRoutes(BTreeMap<Family, KnownRoute>);
+pub struct DefaultRouteMemory(BTreeMap<Family, KnownRoute>);
 
 #[derive(Debug)]
 struct KnownRoute {
@@ -37,7 +37,7 @@ struct KnownRoute {
     missing_since: Option<Instant>,
 }
 
-impl DefaultRoutes {
+impl DefaultRouteMemory {
     /// Records that the host has `route` now.
     pub fn record(&mut self, view: EngineView<'_>, route: DefaultRoute) {
         let acting = view.model.instances_that_act_on_master();

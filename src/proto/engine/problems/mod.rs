@@ -10,6 +10,6 @@ mod tracked;
 mod unicast;
 
 pub use blocked_vips::blocked_vips;
-pub use default_routes::{DefaultRoute, DefaultRoutes};
+pub use default_routes::{DefaultRoute, DefaultRouteMemory};
 pub(super) use page::ProblemView;
 pub use stray_vips::stray_vips;

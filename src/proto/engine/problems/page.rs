@@ -16,7 +16,7 @@ use crate::engine::takeover_status::TakeoverStatus;
 use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, merge};
 use crate::takeover::coordinator::{TakeoverEntry, lease_problems};
-use crate::vrrp::{AdminState, Adverts, Instance, Slot};
+use crate::vrrp::{AdminState, AdvertStatus, Instance, Slot};
 
 /// A page ends once it has this many problems and names of affected instances.
 const PAGE_SIZE: usize = 512;
@@ -85,7 +85,8 @@ impl ProblemView<'_> {
         for impairment in impairments {
             let (tracking, interfaces) = (self.engine.tracking, self.engine.host.interfaces());
             let (settings, tracks) = (&*self.engine.model.instances[slot], tracking.tracks(slot));
-            let hears_master = matches!(self.engine.instances[slot].adverts(self.now), Adverts::From(..));
+            let hears_master =
+                matches!(self.engine.instances[slot].adverts(self.now), AdvertStatus::From(..));
             let view = TrackedView { settings, impairments, tracks, tracking, interfaces, hears_master };
             let is_master = self.engine.instances[slot].is_master();
             if view.shows_other_role(impairment, &self.engine.model.role_checks, is_master) {

@@ -9,7 +9,7 @@ use vrrpd_model::units::Instant;
 use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, Severity, merge};
 use crate::track::LinkAddress;
-use crate::vrrp::{Adverts, InterfaceAddress};
+use crate::vrrp::{AdvertStatus, InterfaceAddress};
 
 /// How long after a state change the removal of the VIPs may still be verified and repeated.
 const REMOVAL_GRACE: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ pub fn stray_vips(
     merge(present.filter_map(|LinkAddress { interface, address, tentative, .. }| {
         let slot = view.index.with_vip(address)?;
         let (instance, since) = (&view.instances[slot], view.instances.since(slot));
-        let Adverts::From(master, _) = instance.adverts(now) else { return None };
+        let AdvertStatus::From(master, _) = instance.adverts(now) else { return None };
         let (path, name) = (instance.election().conditions().path.as_ref()?, &instance.settings().name);
         let is_entitled = instance.settings().priority.is_owner()
             || address == path.source

@@ -6,7 +6,7 @@ use vrrpd_model::units::{Family, IfName, Instant};
 
 use crate::engine::assess::Tracked;
 use crate::engine::impairments::{Impairment, Source};
-use crate::engine::tracking::{Tracking, Tracks};
+use crate::engine::tracking::{TrackedObjects, Tracking};
 use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE, Severity};
 use crate::track::{Interfaces, RunEnd, ScriptMonitor, ScriptState};
 use crate::vrrp::Fault;
@@ -27,7 +27,7 @@ const REPAIR_PROBED_SERVICE: &str =
 pub(super) struct TrackedView<'a> {
     pub(super) settings: &'a VrrpInstance,
     pub(super) impairments: &'a [Impairment],
-    pub(super) tracks: &'a Tracks,
+    pub(super) tracks: &'a TrackedObjects,
     pub(super) tracking: &'a Tracking,
     pub(super) interfaces: &'a Interfaces,
     /// Whether the instance receives the adverts of another master.

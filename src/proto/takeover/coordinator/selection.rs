@@ -16,7 +16,7 @@ use crate::vrrp::Slot;
 const KILL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Number of etcd queries that move a lease to a peer: release, read and acquire.
-const QUERIES_PER_HANDOVER: u32 = 3;
+const QUERIES_PER_MOVE: u32 = 3;
 
 /// A failed action of a service on this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,9 +153,9 @@ impl<'a> Selection<'a> {
 
     /// Returns the extra time that moving the lease to a peer may take because its TTL is longer than the
     /// default.
-    pub(crate) fn handover_extension(self) -> Duration {
+    pub(crate) fn move_extension(self) -> Duration {
         let extensions = self.sessions().map(|session| session.timeouts().extension());
-        extensions.max().unwrap_or_default() * QUERIES_PER_HANDOVER
+        extensions.max().unwrap_or_default() * QUERIES_PER_MOVE
     }
 
     /// Returns the longest lease TTL among the selected `vrrp_takeover` blocks with services, or zero.

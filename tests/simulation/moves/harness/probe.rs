@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::track::{
     ClientFailure, ClientProbeMonitor, ClientProbeStatus, ClientRun, FailureKind, HeardMaster, PauseReason,
 };
-use vrrpd_proto::vrrp::{Adverts, Instance, Reason, State};
+use vrrpd_proto::vrrp::{AdvertStatus, Instance, Reason, State};
 
 use super::timeline::InstanceEvent;
 use crate::vrrp::harness::conf::ms;
@@ -97,7 +97,7 @@ fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseR
     if instance.is_master() {
         return Err(PauseReason::HoldsVip);
     }
-    if let Adverts::From(address, _) = instance.adverts(now) {
+    if let AdvertStatus::From(address, _) = instance.adverts(now) {
         return Ok(HeardMaster { address, adverts_received: Some(instance.adverts_heard()) });
     }
     let address = instance.election().conditions().reported_master.ok_or(PauseReason::NoAdverts)?;

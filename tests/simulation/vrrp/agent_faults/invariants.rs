@@ -489,7 +489,7 @@ fn has_fence(host: &Host) -> bool {
 fn moves_vip(ending: &TargetOutcome) -> bool {
     matches!(
         ending,
-        TargetOutcome::HandedOver(..) | TargetOutcome::Unconfirmed { .. } | TargetOutcome::LeftRunning { .. }
+        TargetOutcome::Moved(..) | TargetOutcome::Unconfirmed { .. } | TargetOutcome::LeftRunning { .. }
     )
 }
 

@@ -9,7 +9,7 @@ use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::track::{
     ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey, SkippedLine,
 };
-use vrrpd_proto::vrrp::{Adverts, Instance, Reason};
+use vrrpd_proto::vrrp::{AdvertStatus, Instance, Reason};
 
 use super::destinations::{Destinations, Selection};
 use super::nat_check::CheckedRun;
@@ -238,12 +238,14 @@ impl Entry {
 fn heard_master(now: Instant, instance: &Instance) -> Result<HeardMaster, PauseReason> {
     match instance.adverts(now) {
         _ if instance.is_master() => Err(PauseReason::HoldsVip),
-        Adverts::From(address, _) => {
+        AdvertStatus::From(address, _) => {
             Ok(HeardMaster { address, adverts_received: Some(instance.adverts_heard()) })
         }
-        Adverts::Absent | Adverts::Unknown => match instance.election().conditions().reported_master {
-            Some(address) => Ok(HeardMaster { address, adverts_received: None }),
-            None => Err(PauseReason::NoAdverts),
-        },
+        AdvertStatus::Absent | AdvertStatus::Unknown => {
+            match instance.election().conditions().reported_master {
+                Some(address) => Ok(HeardMaster { address, adverts_received: None }),
+                None => Err(PauseReason::NoAdverts),
+            }
+        }
     }
 }

@@ -8,20 +8,20 @@ use crate::vrrp::{Hiccup, HiccupCause};
 
 /// A failure of a tracked object. It was a hiccup if it ends within the grace period.
 #[derive(Debug)]
-pub(super) struct Failure {
+pub(super) struct SuspectedHiccup {
     since: Instant,
     cause: HiccupCause,
     grace_until: Instant,
 }
 
-/// What a [`Failure`] has turned out to be.
+/// What a [`SuspectedHiccup`] has turned out to be.
 pub(super) enum Verdict {
-    Open(Failure),
+    Open(SuspectedHiccup),
     Hiccup(Hiccup),
     Outage,
 }
 
-impl Failure {
+impl SuspectedHiccup {
     /// The instance has left MASTER `now`, because of a failure that began at `since`.
     pub(super) fn new(now: Instant, since: Instant, cause: HiccupCause) -> Self {
         Self { since, cause, grace_until: now + GRACE_PERIOD }

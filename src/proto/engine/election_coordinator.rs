@@ -1,11 +1,9 @@
 //! Passes events to the instances, keeps their sync groups consistent, and forwards their actions.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
@@ -14,24 +12,24 @@ use vrrpd_model::units::{IfIndex, Instant};
 use super::action::{Action, Listen};
 use super::assess;
 use super::assessor::Assessor;
-use super::causes::Causes;
+use super::causes::CauseMemory;
 use super::claims;
-use super::commands::{CommandEffect, Holds};
+use super::commands::{CommandEffect, HoldReview};
 use super::drain_transitions::{self, FormerMaster, drain_settings};
 use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
-use super::hiccups::Hiccups;
-use super::impairments::Impairments;
+use super::hiccups::HiccupLog;
+use super::impairments::ImpairmentTable;
 use super::index::Index;
-use super::instances::{Instances, Recipient, Removed};
+use super::instances::{InstanceTable, Recipient, Removed};
 use super::leftover_search::LeftoverSearch;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
 use super::reload::ReloadStep;
 use super::resume::Resume;
-use super::taps;
 use super::vmac_wait::VmacWait;
+use super::{shutdown, taps};
 use crate::drain::{
     Departure, DrainCoordinator, DrainEffect, DrainEvent, GroupCondition, Health, InstanceEffect,
     may_follow_failure,
@@ -42,13 +40,13 @@ use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, CallSpacing, Conflict, Effects, Election, ElectionCalls, Handover, Instance, InstanceConditions,
+    self, CallSpacing, Conflict, EffectSink, Election, ElectionCalls, Handover, Instance, InstanceConditions,
     InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Peer, Predecessor, ResumeState, Slot,
     State, StepDown, fast_handover,
 };
 
 /// A step that may change the state of an [`Election`].
-type ElectionStep = fn(&mut Election, Instant, &mut dyn Effects);
+type ElectionStep = fn(&mut Election, Instant, &mut dyn EffectSink);
 
 /// What an instance was just before an event.
 #[derive(Clone, Copy)]
@@ -77,18 +75,18 @@ impl Before {
 
 /// All instances and sync groups of a node.
 #[derive(Debug, Default)]
-pub(super) struct Elections {
-    instances: Instances,
+pub(super) struct ElectionCoordinator {
+    instances: InstanceTable,
     groups: SyncGroups,
     pacing: Pacing,
     leftover_search: LeftoverSearch,
     call_spacing: CallSpacing,
     foreign_routers: ForeignRouters,
-    impairments: Impairments,
-    causes: Causes,
+    impairments: ImpairmentTable,
+    causes: CauseMemory,
     vmac_wait: VmacWait,
     drains: DrainCoordinator,
-    hiccups: Hiccups,
+    hiccups: HiccupLog,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -96,12 +94,12 @@ pub(super) struct Elections {
 }
 
 /// Running an instance.
-impl Elections {
-    pub(super) fn instances(&self) -> &Instances {
+impl ElectionCoordinator {
+    pub(super) fn instances(&self) -> &InstanceTable {
         &self.instances
     }
 
-    pub(super) fn instances_mut(&mut self) -> &mut Instances {
+    pub(super) fn instances_mut(&mut self) -> &mut InstanceTable {
         &mut self.instances
     }
 
@@ -121,7 +119,7 @@ impl Elections {
         &self.leftover_search
     }
 
-    pub(super) fn impairments(&self) -> &Impairments {
+    pub(super) fn impairments(&self) -> &ImpairmentTable {
         &self.impairments
     }
 
@@ -129,7 +127,7 @@ impl Elections {
         &self.drains
     }
 
-    pub(super) fn hiccups(&self) -> &Hiccups {
+    pub(super) fn hiccups(&self) -> &HiccupLog {
         &self.hiccups
     }
 
@@ -272,7 +270,7 @@ impl Elections {
         &mut self,
         slot: Slot,
         cx: &mut Environment<'_>,
-        act: impl FnOnce(&mut Election, Instant, &mut dyn Effects),
+        act: impl FnOnce(&mut Election, Instant, &mut dyn EffectSink),
     ) {
         let now = cx.now;
         self.run_instance(slot, cx, |instance, out| {
@@ -387,7 +385,7 @@ impl Elections {
 }
 
 /// Timers and packets.
-impl Elections {
+impl ElectionCoordinator {
     /// Runs the expired timers of the instances.
     pub(super) fn run_timers(&mut self, cx: &mut Environment<'_>) {
         let now = cx.now;
@@ -736,7 +734,7 @@ impl Elections {
 }
 
 /// Priorities, faults and administrative states.
-impl Elections {
+impl ElectionCoordinator {
     fn assessor<'a>(&'a self, cx: &'a Environment<'_>) -> Assessor<'a> {
         let Environment { model, index, host, tracking, operator, takeovers, .. } = cx;
         let (instances, groups, admin) = (&self.instances, &self.groups, operator.admin());
@@ -827,7 +825,8 @@ impl Elections {
             return;
         }
         let members = self.groups.election_group(slot);
-        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).review(slot, earlier_master)
+        if HoldReview::new(cx.now, &members, &self.instances, cx.operator.admin_mut())
+            .review(slot, earlier_master)
         {
             self.is_timer_only = false;
             self.apply_admin_states(&[slot], cx);
@@ -837,7 +836,7 @@ impl Elections {
     /// Handles a poll which shows that another node is MASTER for the instance.
     pub(super) fn record_reported_master(&mut self, slot: Slot, master: IpAddr, cx: &mut Environment<'_>) {
         let members = self.groups.election_group(slot);
-        if Holds::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).record_report(master) {
+        if HoldReview::new(cx.now, &members, &self.instances, cx.operator.admin_mut()).record_report(master) {
             self.apply_admin_states(&[slot], cx);
             cx.out.extend(members.iter().map(|member| Action::MasterChanged(self.instances.id(*member))));
         }
@@ -935,7 +934,7 @@ impl Elections {
 }
 
 /// Hiccups: failures from which a master recovers within seconds.
-impl Elections {
+impl ElectionCoordinator {
     fn handle_pause(&mut self, slot: Slot, pause: Pause, before: Before, cx: &mut Environment<'_>) {
         let (id, instance) = (self.instances.id(slot), &self.instances[slot]);
         self.hiccups.record(id, pause.hiccup());
@@ -1007,7 +1006,7 @@ impl Elections {
 }
 
 /// `fast_handover` for a whole sync group.
-impl Elections {
+impl ElectionCoordinator {
     fn is_overlapping(&self, slot: Slot) -> bool {
         self.instances[slot].election().handover().is_some_and(Handover::is_overlapping)
     }
@@ -1028,7 +1027,7 @@ impl Elections {
         &mut self,
         slot: Slot,
         cx: &mut Environment<'_>,
-        act: impl FnOnce(&mut ElectionCalls, &mut Election, Instant, &mut dyn Effects),
+        act: impl FnOnce(&mut ElectionCalls, &mut Election, Instant, &mut dyn EffectSink),
     ) {
         let now = cx.now;
         self.run_instance(slot, cx, |instance, out| {
@@ -1049,25 +1048,10 @@ impl Elections {
             self.instances.reschedule(slot);
         }
     }
-
-    /// Returns, by slot, how long a shutdown waits for the successor. The members of a sync group wait equally long.
-    fn waits_at_stop(&self) -> Vec<Duration> {
-        let own_wait = |instance: &Instance| {
-            fast_handover::time_to_successor(instance.election()).min(Handover::MAX_WAIT_AT_STOP)
-        };
-        let mut waits: Vec<Duration> = self.instances.iter().map(own_wait).collect();
-        for members in self.groups.member_lists() {
-            let longest = members.iter().map(|member| waits[*member]).max().unwrap_or_default();
-            for member in members {
-                waits[*member] = longest;
-            }
-        }
-        waits
-    }
 }
 
 /// Start, reload and shutdown.
-impl Elections {
+impl ElectionCoordinator {
     /// Creates and reorders the instances and sync groups for `model`, and returns the instances that it removes.
     pub(super) fn configure(
         &mut self,
@@ -1242,7 +1226,7 @@ impl Elections {
         let first = cx.out.len();
         let mut drain_effects = Vec::new();
         self.drains.begin_stop(now, &mut drain_effects);
-        for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
+        for (slot, wait) in Slot::enumerate(shutdown::successor_waits(&self.instances, &self.groups)) {
             self.instances.cancel_socket_retry(slot);
             let is_resigning = self.instances[slot].is_master() && !cx.model.global.process.keep_at_stop;
             if is_resigning && fast_handover::is_possible(self.instances[slot].election(), now) {
@@ -1257,7 +1241,7 @@ impl Elections {
             }
             self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
-        cx.out[first..].sort_by_key(shutdown_order);
+        cx.out[first..].sort_by_key(shutdown::action_order);
         self.groups.notify_stop(cx.out);
         self.apply_drain_effects(drain_effects, cx);
     }
@@ -1296,7 +1280,7 @@ impl Elections {
         for slot in stopping {
             self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
-        cx.out[first..].sort_by_key(shutdown_order);
+        cx.out[first..].sort_by_key(shutdown::action_order);
         self.run_timers(cx);
         self.run_drain_timers(cx);
     }
@@ -1304,17 +1288,4 @@ impl Elections {
 
 fn is_lower_priority_notice(action: &Action) -> bool {
     matches!(action, Action::Vrrp(_, vrrp::Action::Notify(notice)) if notice.kind == NoticeKind::LowerPriorityAdvert)
-}
-
-/// Sort key for the actions of a shutdown: priority 0 adverts, then removals, then notifications.
-///
-/// The last instance removes its VIPs first. Removing the primary address of a subnet makes the kernel promote and re-add
-/// the secondaries, which takes a second for a thousand instances.
-fn shutdown_order(action: &Action) -> (u8, Option<Reverse<InstanceId>>) {
-    match action {
-        Action::Vrrp(_, vrrp::Action::Notify(_)) => (2, None),
-        Action::Vrrp(id, action) if !matches!(action, vrrp::Action::Send(_)) => (1, Some(Reverse(*id))),
-        Action::Drain(id, _) => (1, Some(Reverse(*id))),
-        _ => (0, None),
-    }
 }
