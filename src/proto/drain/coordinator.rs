@@ -38,8 +38,10 @@ const MAX_PAUSE: Duration = Duration::from_millis(1500);
 /// The state of `drain_connections` on one node.
 #[derive(Debug, Default)]
 pub(crate) struct DrainCoordinator {
-    /// An instance has a record from its first input until nothing is left of that.
+    /// The records that may have a timer. They are searched after most events.
     records: BTreeMap<InstanceId, DrainRecord>,
+    /// The others, which only remember what may bear on a later signal or advert.
+    dormant: BTreeMap<InstanceId, DrainRecord>,
     node: NodeContext,
     counting: Counting,
 }
@@ -57,7 +59,8 @@ enum Counting {
 impl DrainCoordinator {
     /// Returns an instance's record, and what it shares with the others.
     fn record(&mut self, id: InstanceId) -> (&mut DrainRecord, &mut NodeContext) {
-        (self.records.entry(id).or_insert_with(|| DrainRecord::new(id)), &mut self.node)
+        let wake = || self.dormant.remove(&id).unwrap_or_else(|| DrainRecord::new(id));
+        (self.records.entry(id).or_insert_with(wake), &mut self.node)
     }
 
     /// Returns the action that prepares the host for a takeover from a predecessor `at` that time.
@@ -116,6 +119,7 @@ impl DrainCoordinator {
 
     /// Ends an instance's drain and forwarding, because it no longer has the keyword.
     pub(crate) fn cancel(&mut self, now: Instant, id: InstanceId, out: &mut Vec<DrainEffect>) {
+        self.dormant.remove(&id);
         if let Some(record) = self.records.get_mut(&id) {
             record.cancel(now, &mut self.node, out);
         }
@@ -422,7 +426,15 @@ impl DrainCoordinator {
         for record in self.records.values_mut() {
             record.advance_notice(now, &self.node, out);
         }
-        self.records.retain(|_, record| !record.is_blank(now));
+        self.set_dormant_records_aside();
+    }
+
+    fn set_dormant_records_aside(&mut self) {
+        let dormant = self.records.iter().filter(|(_, record)| record.is_dormant());
+        let ids: Vec<InstanceId> = dormant.map(|(id, _)| *id).collect();
+        for id in ids {
+            self.dormant.extend(self.records.remove_entry(&id));
+        }
     }
 
     fn count_soon(&mut self, now: Instant) {

@@ -358,14 +358,6 @@ impl NewMaster {
         }
     }
 
-    /// Whether nothing that has happened so far can bear on a later input.
-    pub(super) fn is_blank(&self, now: Instant) -> bool {
-        !self.is_active()
-            && self.awaited_end.is_none()
-            && self.inquiry.is_none()
-            && self.rivals.has_expired(now)
-    }
-
     /// Returns when [`Input::Timer`] is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         match &self.phase {

@@ -330,12 +330,9 @@ impl DrainRecord {
         self.old_master.delays_stop()
     }
 
-    /// Whether the record is no different from a new one.
-    pub(super) fn is_blank(&self, now: Instant) -> bool {
-        self.old_master.deadline().is_none()
-            && self.new_master.is_blank(now)
-            && self.notice.is_none()
-            && self.failure.is_none()
+    /// Whether nothing happens to the record until its instance gets a new input.
+    pub(super) fn is_dormant(&self) -> bool {
+        self.deadline().is_none() && self.notice.is_none() && self.failure.is_none()
     }
 
     pub(super) fn status(&self) -> Option<DrainStatus> {

@@ -31,8 +31,4 @@ impl RivalEvidence {
         self.losses_until = now + master_down_interval.max(MAX_QUERY_GAP);
         is_first
     }
-
-    pub(super) fn has_expired(&self, now: Instant) -> bool {
-        self.adverts_until <= now && self.losses_until <= now
-    }
 }
