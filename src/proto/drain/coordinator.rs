@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_model::config::DrainScope;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 
 use super::action::{ConnectionCount, DrainAction, DrainEffect, DrainEvent, InstanceEffect};
@@ -23,6 +22,7 @@ use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainProgress, DrainStatus};
 use super::suspected_hiccup::SuspectedHiccup;
+use super::timing::SHUTDOWN_WAIT;
 use super::warning::DrainWarning;
 use super::{new_master, old_master};
 use crate::vrrp::{HiccupCause, InstanceId, Predecessor};
@@ -171,7 +171,7 @@ impl DrainCoordinator {
 
     /// Limits the present and future drains to the time for which a shutdown waits.
     pub(crate) fn begin_stop(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
-        let until = *self.node.stop_deadline.get_or_insert(now + DrainScope::MAX_WAIT_AT_STOP);
+        let until = *self.node.stop_deadline.get_or_insert(now + SHUTDOWN_WAIT);
         for record in self.records.values_mut() {
             record.advance_old_master(now, old_master::Input::Shutdown(until), &mut self.node, out);
         }
@@ -468,7 +468,7 @@ impl DrainCoordinator {
     }
 }
 
-/// Queries.
+/// Accessors.
 impl DrainCoordinator {
     fn drains(&self) -> impl Iterator<Item = &Drain> {
         self.records.values().filter_map(DrainRecord::drain)

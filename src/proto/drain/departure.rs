@@ -11,16 +11,21 @@ const SUCCESSOR_DELAY: Duration = Duration::from_millis(250);
 /// What happens to the connections of an old master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Departure {
-    /// Another node is MASTER already. The connections are drained.
-    Succeeded,
-    /// The instance has sent priority 0. It drains, but resets its connections unless a successor advertises within
-    /// this time.
-    Resigned(Duration),
-    /// The instance has failed or was stalled, and may take the VIPs back. It drains if it is healthy at the end of the
-    /// grace period.
-    Failed { health: Health, has_successor: bool },
+    Drain(DrainStart),
     /// The connections cannot continue, or the operator does not want them to.
     Reset,
+}
+
+/// The situation in which a drain begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DrainStart {
+    /// Another node is MASTER already.
+    Replaced,
+    /// The instance has sent priority 0. The connections are reset unless a successor advertises within this time.
+    Resigned(Duration),
+    /// The instance has failed or was stalled, and may take the VIPs back. The connections are reset unless it is
+    /// healthy at the end of the grace period.
+    Failed { health: Health, has_successor: bool },
 }
 
 /// The condition of an instance's election group when the instance leaves MASTER.
@@ -37,7 +42,7 @@ pub(crate) struct GroupCondition {
 /// How a [`LeaveCause`] bears on the connections.
 enum Outlook {
     /// They cannot continue, or the operator does not want them to.
-    Lost,
+    Reset,
     /// The node has failed, but may recover.
     Failure,
     /// The node was told to leave. Its service may have been told to stop listening, so a failing check means nothing.
@@ -58,24 +63,28 @@ impl Departure {
     /// `has_successor` is set if the instance now follows another master.
     pub(crate) fn after(left: Left, group: GroupCondition, has_successor: bool) -> Self {
         let has_failed = match outlook(left) {
-            Outlook::Lost => return Self::Reset,
+            Outlook::Reset => return Self::Reset,
             Outlook::Failure => true,
             Outlook::Command => left.was_stalled,
             Outlook::Election => left.was_stalled || group.is_degraded,
         };
 
         if has_failed && group.health == Health::Lost {
-            Self::Reset
-        } else if has_failed {
-            Self::Failed { health: group.health, has_successor }
+            return Self::Reset;
+        }
+
+        let start = if has_failed {
+            DrainStart::Failed { health: group.health, has_successor }
         } else if left.has_waited {
             // `fast_handover` has already waited as long as a shutdown allows.
-            Self::Resigned(group.successor_wait.saturating_sub(Handover::MAX_WAIT_AT_STOP) + SUCCESSOR_DELAY)
+            let remaining = group.successor_wait.saturating_sub(Handover::MAX_WAIT_AT_STOP);
+            DrainStart::Resigned(remaining + SUCCESSOR_DELAY)
         } else if left.has_resigned {
-            Self::Resigned(group.successor_wait + SUCCESSOR_DELAY)
+            DrainStart::Resigned(group.successor_wait + SUCCESSOR_DELAY)
         } else {
-            Self::Succeeded
-        }
+            DrainStart::Replaced
+        };
+        Self::Drain(start)
     }
 }
 
@@ -85,17 +94,17 @@ fn outlook(left: Left) -> Outlook {
 
     match left.cause {
         // The successor of a stalled master would not learn that it drains.
-        LeaveCause::Shutdown if left.was_stalled => Outlook::Lost,
+        LeaveCause::Shutdown if left.was_stalled => Outlook::Reset,
         LeaveCause::Shutdown => Outlook::Command,
 
-        LeaveCause::ResourceRemoved | LeaveCause::ServicesFailed | LeaveCause::LeaseEnded => Outlook::Lost,
-        LeaveCause::GroupResigned if left.has_resigned => Outlook::Lost,
+        LeaveCause::ResourceRemoved | LeaveCause::ServicesFailed | LeaveCause::LeaseEnded => Outlook::Reset,
+        LeaveCause::GroupResigned if left.has_resigned => Outlook::Reset,
 
-        LeaveCause::Fault | LeaveCause::Stalled(_) if is_release => Outlook::Lost,
+        LeaveCause::Fault | LeaveCause::Stalled(_) if is_release => Outlook::Reset,
         LeaveCause::Fault | LeaveCause::Stalled(_) => Outlook::Failure,
 
-        // `maintenance on --force --release` takes effect without a switchover.
-        LeaveCause::Maintenance if !is_moving => Outlook::Lost,
+        // Without a switchover, as in `maintenance on --force --release`, no successor is prepared.
+        LeaveCause::Maintenance if !is_moving => Outlook::Reset,
 
         LeaveCause::Maintenance
         | LeaveCause::Outranked(_)
@@ -105,7 +114,7 @@ fn outlook(left: Left) -> Outlook {
         | LeaveCause::GroupResigned
         | LeaveCause::GroupLeft => {
             if is_release {
-                Outlook::Lost
+                Outlook::Reset
             } else if is_moving {
                 Outlook::Command
             } else {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::action::{ConnectionCount, CountTarget, DrainAction, DrainEffect, RequestId};
-use super::departure::Departure;
+use super::departure::DrainStart;
 use super::grace::{Grace, Health};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
@@ -88,28 +88,28 @@ pub(super) struct Limit {
 
 /// Beginning and end.
 impl Drain {
-    /// Makes the kernel keep the connections until the given time. `departure` must not be [`Departure::Reset`].
+    /// Makes the kernel keep the connections until the given time.
     pub(super) fn begin(
         now: Instant,
         settings: DrainSettings,
         request: RequestId,
         until: Instant,
-        departure: Departure,
+        start: DrainStart,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let succession = match departure {
-            Departure::Resigned(timeout) => Succession::Awaited { until: now + timeout },
+        let succession = match start {
+            DrainStart::Resigned(timeout) => Succession::Awaited { until: now + timeout },
             // This node may be the next master itself.
-            Departure::Failed { has_successor: false, .. } => {
+            DrainStart::Failed { has_successor: false, .. } => {
                 Succession::Awaited { until: now + GRACE_PERIOD + return_time(&settings) }
             }
-            Departure::Succeeded | Departure::Failed { .. } | Departure::Reset => {
+            DrainStart::Replaced | DrainStart::Failed { .. } => {
                 Succession::Advertised { settled_at: now + SETTLE_TIME }
             }
         };
-        let tolerance = match departure {
-            Departure::Failed { health, .. } => Tolerance::AfterFailure(Grace::begin(now, health)),
-            Departure::Succeeded | Departure::Resigned(_) | Departure::Reset => Tolerance::Planned,
+        let tolerance = match start {
+            DrainStart::Failed { health, .. } => Tolerance::AfterFailure(Grace::begin(now, health)),
+            DrainStart::Replaced | DrainStart::Resigned(_) => Tolerance::Planned,
         };
 
         out.push(settings.action(DrainAction::Keep { request, target: settings.target().clone(), until }));
@@ -128,7 +128,7 @@ impl Drain {
         kind: DrainKind,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let mut drain = Self::begin(now, settings, request, until, Departure::Succeeded, out);
+        let mut drain = Self::begin(now, settings, request, until, DrainStart::Replaced, out);
         if kind == DrainKind::AfterFailure {
             drain.tolerance = Tolerance::AfterFailure(Grace::resume(now));
         }
@@ -171,13 +171,13 @@ impl Drain {
         }
 
         if let Some(at) = self.grace_deadline() {
-            limit.advance_to(at, End::NotRecovered);
+            limit.shorten_to(at, End::NotRecovered);
         }
 
         if let Succession::Awaited { until } = self.succession {
-            limit.advance_to(until, End::NoSuccessor);
+            limit.shorten_to(until, End::NoSuccessor);
         } else if let Some(shutdown) = self.shutdown {
-            limit.advance_to(shutdown.master_down_at, End::ShutdownWithoutMaster);
+            limit.shorten_to(shutdown.master_down_at, End::ShutdownWithoutMaster);
         }
         limit
     }
@@ -195,7 +195,8 @@ impl Drain {
         }
     }
 
-    /// Records a priority 0 advert. A third node that takes over would not forward to this one.
+    /// Records a priority 0 advert. A shutdown then waits no longer, because a third node that takes over would not
+    /// forward to this one. A running daemon keeps draining, because it may become MASTER itself.
     pub(super) fn record_resignation(&mut self, now: Instant) {
         if let Some(shutdown) = &mut self.shutdown {
             shutdown.master_down_at = shutdown.master_down_at.min(now + RESIGNATION_MARGIN);
@@ -250,7 +251,7 @@ impl Drain {
     }
 }
 
-/// Queries.
+/// Accessors.
 impl Drain {
     pub(super) fn settings(&self) -> &DrainSettings {
         &self.settings
@@ -371,7 +372,7 @@ impl Drain {
         if count.connections > 0 {
             found.extend(self.missing_query(now));
         }
-        found.into_iter().min_by_key(|warning| warning.is_partial())
+        found.into_iter().min_by_key(|warning| warning.lets_drain_continue())
     }
 
     fn missing_query(&self, now: Instant) -> Option<DrainWarning> {
@@ -398,7 +399,7 @@ impl Drain {
 }
 
 impl Limit {
-    fn advance_to(&mut self, at: Instant, end: End) {
+    fn shorten_to(&mut self, at: Instant, end: End) {
         if at < self.at {
             *self = Self { at, end };
         }

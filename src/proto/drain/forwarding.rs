@@ -19,7 +19,8 @@ use crate::vrrp::{Hiccup, HiccupCause};
 pub(super) enum Origin {
     /// This node has become MASTER. If it `was_draining`, it probably has connections already.
     Takeover { was_draining: bool },
-    /// This node has stayed MASTER against a rival, which had not received its adverts from this time on.
+    /// This node has stayed MASTER against a rival, which had not received its adverts from this time on. A predecessor
+    /// whose MAC address has become known only after the takeover counts as a rival too.
     Rival { unheard_since: Option<Instant> },
     /// A previous VRRP process has installed the rules, which last until this time.
     Resumed { until: Instant },
@@ -217,7 +218,8 @@ impl Forwarding {
         }
     }
 
-    /// Records the predecessor's answer. Segments are dropped for no longer than they would be forwarded without any.
+    /// Records the predecessor's answer. While the rules await its confirmation, an answer does not extend the
+    /// forwarding, so that they drop the segments for at most [`ANSWER_TIMEOUT`].
     pub(super) fn record_answer(&mut self, now: Instant, answer: Signal, out: &mut Vec<DrainEffect>) {
         self.end_silence(now, out);
         if let Some(since) = self.unheard_since.take() {

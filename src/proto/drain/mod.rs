@@ -4,7 +4,12 @@
 //! last connection has closed. The new master *forwards* the segments of the connections that it does not have to that
 //! predecessor. It begins when it takes over, and continues only while the predecessor confirms its drain by a [`Signal`].
 //!
-//! A failure may be a hiccup, so both parts begin then too, but end after about 3 s unless the old master has recovered.
+//! A master forwards to one node only, so a move to a third node breaks the connections of the first.
+//!
+//! A failure may be a hiccup. A failed node therefore drains too, and its successor forwards to a master that has only
+//! just fallen silent. Both end about 3 s after the failure, unless that node has recovered.
+//!
+//! An upgrade or a crash replaces the VRRP process. The kernel keeps the rules meanwhile, and the new process resumes.
 //!
 //! | Question | Module |
 //! |--|--|

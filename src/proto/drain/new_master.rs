@@ -96,7 +96,7 @@ impl NewMaster {
         out: &mut Vec<DrainEffect>,
     ) {
         self.phase = match (std::mem::take(&mut self.phase), input) {
-            // New rules replace any earlier ones.
+            // Any new rules replace the earlier ones.
             (phase, Input::TookOver { settings, predecessor, was_draining }) => {
                 self.take_over(now, settings, predecessor, was_draining, node, out).unwrap_or(phase)
             }
@@ -145,7 +145,7 @@ impl NewMaster {
             }
             (phase @ Phase::Withholding(_), _) => phase,
 
-            // The predecessor does not answer while it is MASTER again.
+            // The predecessor may be MASTER again, as the rival or as this node's successor. It does not answer then.
             (Phase::Forwarding(mut forwarding), Input::RivalSuspected { .. } | Input::BeganDraining) => {
                 forwarding.renew(now);
                 Phase::Forwarding(forwarding)

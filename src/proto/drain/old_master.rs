@@ -181,7 +181,7 @@ impl OldMaster {
         let shown = self.warning();
 
         match drain.warning(now, node.has_egress_hook()) {
-            Some(warning) if !warning.is_partial() => return Step::GiveUp(warning),
+            Some(warning) if !warning.lets_drain_continue() => return Step::GiveUp(warning),
             Some(warning) if shown.is_none() => {
                 self.warning = Some(ShownWarning::log(drain.settings(), warning, drain.until()));
             }

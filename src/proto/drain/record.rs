@@ -5,7 +5,7 @@ use vrrpd_model::units::Instant;
 
 use super::action::{DrainAction, DrainEffect, InstanceEffect};
 use super::context::NodeContext;
-use super::departure::Departure;
+use super::departure::{Departure, DrainStart};
 use super::drain::{Drain, RESET_MARGIN};
 use super::endpoint::Endpoint;
 use super::grace::Health;
@@ -95,19 +95,22 @@ impl DrainRecord {
         out: &mut Vec<DrainEffect>,
     ) -> Vec<DrainEffect> {
         let until = (now + settings.time()).min(node.stop_deadline.unwrap_or(Instant::MAX));
-        let has_no_time = until <= now + RESET_MARGIN;
-        let has_failed = matches!(departure, Departure::Failed { .. });
-        if departure == Departure::Reset || has_no_time || (has_failed && !node.is_supported()) {
-            return self.reset(now, &settings, node, out);
-        }
+        let has_time = now + RESET_MARGIN < until;
+        let start = match departure {
+            Departure::Drain(DrainStart::Failed { .. }) if !node.is_supported() => None,
+            Departure::Drain(start) if has_time => Some(start),
+            Departure::Drain(_) | Departure::Reset => None,
+        };
+        let Some(start) = start else { return self.reset(now, &settings, node, out) };
+
         if !node.is_supported() {
             self.old_master.warn(&settings, DrainWarning::Unavailable, until);
             return Vec::new();
         }
 
-        log_drain(&settings, departure, until.since(now).as_secs_f64());
+        log_drain(&settings, start, until.since(now).as_secs_f64());
         self.new_master.handle(now, new_master::Input::BeganDraining, node, out);
-        let drain = Drain::begin(now, settings, node.new_request(), until, departure, out);
+        let drain = Drain::begin(now, settings, node.new_request(), until, start, out);
         let notice = Notice::new(&drain, probed);
         self.add_drain(now, drain, Some(notice), node, out);
         Vec::new()
@@ -214,8 +217,8 @@ impl DrainRecord {
         out: &mut Vec<DrainEffect>,
     ) {
         let answer = match signal.kind {
-            // A master may be about to yield. If it has taken the VIPs back instead, its connections still need the
-            // forwarding until all clients have moved.
+            // The sender has missed this master's adverts. It is never told `NotDraining`: if this master yields, it will
+            // drain, and if it stays, its connections need the sender's forwarding until all clients have returned.
             SignalKind::Query { .. } if is_master => {
                 self.new_master.forwarding().is_none().then_some(SignalKind::AdvertMissing)
             }
@@ -284,7 +287,7 @@ impl DrainRecord {
     }
 }
 
-/// Queries.
+/// Accessors.
 impl DrainRecord {
     pub(super) fn drain(&self) -> Option<&Drain> {
         self.old_master.drain()
@@ -347,9 +350,9 @@ impl DrainRecord {
     }
 }
 
-fn log_drain(settings: &DrainSettings, departure: Departure, seconds: f64) {
+fn log_drain(settings: &DrainSettings, start: DrainStart, seconds: f64) {
     let name = settings.name();
-    if let Departure::Failed { health: Health::Failing, .. } = departure {
+    if let DrainStart::Failed { health: Health::Failing, .. } = start {
         let grace = GRACE_PERIOD.as_secs();
         info!(instance = %name, "keeping the TCP connections for {grace} s, in case this failure is a hiccup");
     } else {

@@ -41,7 +41,7 @@ pub struct DrainProgress {
 /// Why a node drains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DrainKind {
-    /// A command, a stop or a preemption has moved the VIPs away from a healthy node.
+    /// A switchover or a stop has moved the VIPs, or another node has preempted a healthy one.
     Planned,
     /// The node has failed or was stalled.
     AfterFailure,

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use vrrpd_model::config::DrainScope;
+
 /// When a client retransmits for the fourth time, if its first timeout is Linux's minimum of 200 ms. Its next attempt
 /// follows only after 6 s, so a node that gives up should do so before this one.
 const FOURTH_RETRANSMISSION: Duration = Duration::from_secs(3);
@@ -10,6 +12,9 @@ const FOURTH_RETRANSMISSION: Duration = Duration::from_secs(3);
 pub const GRACE_PERIOD: Duration = Duration::from_secs(3);
 /// The longest hiccup that no connection notices. It also covers a restart of the VRRP process.
 const LONGEST_HICCUP: Duration = Duration::from_secs(2);
+
+/// How long a stopping daemon waits for its drains at most: 20 s.
+pub(super) const SHUTDOWN_WAIT: Duration = DrainScope::MAX_WAIT_AT_STOP;
 
 /// The time from an answer to the new master's next query.
 pub(super) const QUERY_INTERVAL: Duration = Duration::from_millis(300);
@@ -35,8 +40,8 @@ pub(super) const SILENCE_TIMEOUT: Duration = FOURTH_RETRANSMISSION.saturating_su
 
 /// How long after the successor's first advert new connections can still arrive at the old master.
 pub(super) const SETTLE_TIME: Duration = Duration::from_millis(500);
-/// For how much longer than that an old master forwards to its own predecessor. A busy successor announces the VIPs
-/// late, and this node would reset the segments of that successor's connections.
+/// For how much longer than that an old master keeps forwarding to its own predecessor, which is often its successor
+/// too. If that node is busy and announces the VIPs late, its clients still send their segments here.
 pub(super) const FORWARDING_MARGIN: Duration = SETTLE_TIME.saturating_mul(2);
 
 const _: () = assert!(ANSWER_TIMEOUT.as_millis() < FOURTH_RETRANSMISSION.as_millis());

@@ -1,4 +1,4 @@
-//! The reasons for which connections break in a planned move, although the instance has `drain_connections`.
+//! The reasons for which connections break, although the instance has `drain_connections`.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -42,7 +42,7 @@ pub enum DrainWarning {
 
 impl DrainWarning {
     /// Whether the node goes on draining.
-    pub fn is_partial(self) -> bool {
+    pub fn lets_drain_continue(self) -> bool {
         matches!(
             self,
             Self::BridgedNat(_) | Self::NoLongerForwarded | Self::DeadRoute { .. } | Self::Filtered(_)
@@ -57,7 +57,7 @@ impl DrainWarning {
 
 impl fmt::Display for DrainWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.is_partial() {
+        if !self.lets_drain_continue() {
             f.write_str("TCP connections to this node will break: it does not drain, because ")?;
         }
         match self {

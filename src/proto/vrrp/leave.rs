@@ -14,7 +14,7 @@ pub(crate) enum LeaveCause {
     Shutdown,
     /// An interface or a tracked object without a weight has failed.
     Fault,
-    /// The administrative state no longer permits MASTER.
+    /// The instance may no longer be MASTER, because it is in maintenance or must abstain from the election.
     Maintenance,
     /// Another router has won the election.
     Outranked(Winner),
