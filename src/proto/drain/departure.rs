@@ -45,7 +45,8 @@ enum Outlook {
     Reset,
     /// The node has failed, but may recover.
     Failure,
-    /// The node was told to leave. Its service may have been told to stop listening, so a failing check means nothing.
+    /// A command has moved the VIPs. The service may have closed its listening socket on purpose, so a failing check
+    /// means nothing.
     Command,
     /// The node has lost an election. That is a failure if a tracked object has lowered its priority.
     Election,

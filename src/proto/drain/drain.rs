@@ -329,7 +329,10 @@ impl Drain {
 
     /// Whether another node may be MASTER because of this node's failure. One whose queries have just stopped has failed.
     pub(super) fn may_have_interim_master(&self, now: Instant) -> bool {
-        let have_queries_stopped = matches!(self.succession, Succession::Queried { queried_at, .. } if queried_at + QUERY_GAP <= now);
+        let have_queries_stopped = match self.succession {
+            Succession::Queried { queried_at, .. } => queried_at + QUERY_GAP <= now,
+            Succession::Awaited { .. } | Succession::Advertised { .. } => false,
+        };
         self.kind() == DrainKind::AfterFailure && !have_queries_stopped
     }
 

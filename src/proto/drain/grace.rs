@@ -45,8 +45,8 @@ impl Grace {
             return false;
         }
 
-        // A certain failure ends a running grace period. Otherwise it gets one like any other, because the tracked objects
-        // of a resumed drain may not have reported yet.
+        // A certain failure ends a running grace period. Otherwise it gets one like any other, because the tracked
+        // objects of a resumed drain may not have reported yet.
         let was_healthy = self.is_healthy();
         if health == Health::Lost && self.is_running(now) {
             self.until = now;

@@ -54,7 +54,7 @@ pub(crate) use endpoint::Endpoint;
 pub(crate) use grace::Health;
 pub use mac_table::AdvertSender;
 pub(crate) use mac_table::HeardAdvert;
-pub use probes::{ProbeProgress, ProbeReport};
+pub use probes::ProbeReport;
 pub(crate) use settings::DrainSettings;
 pub(crate) use signal::InstanceTag;
 pub use signal::{Cookie, OutgoingSignal, Signal, SignalKind};

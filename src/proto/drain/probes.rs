@@ -4,20 +4,35 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 
+use crate::track::ClientProbeMonitor;
 use crate::vrrp::InstanceId;
 
 /// The state of one instance's client probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeReport {
-    pub instance: InstanceId,
-    pub progress: ProbeProgress,
+    instance: InstanceId,
+    progress: ProbeProgress,
     /// How long after a move its verification fails at the latest.
-    pub verification_time: Duration,
+    verification_time: Duration,
+}
+
+impl ProbeReport {
+    /// `is_starting` is set if the first run against a new master is about to start.
+    pub fn new(instance: InstanceId, monitor: &ClientProbeMonitor, is_starting: bool) -> Self {
+        let progress = if !monitor.awaits_answer() {
+            ProbeProgress::Settled
+        } else if monitor.is_running() || is_starting {
+            ProbeProgress::Unanswered
+        } else {
+            ProbeProgress::AwaitingMaster
+        };
+        Self { instance, progress, verification_time: monitor.longest_verification() }
+    }
 }
 
 /// Whether the present master has answered a client probe. A greater value is a better reason to wait.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ProbeProgress {
+pub(super) enum ProbeProgress {
     /// It has, or the probe will not run against it.
     #[default]
     Settled,

@@ -67,6 +67,43 @@ fn maintenance_is_undone_if_the_new_master_fails_during_the_drain() {
     });
 }
 
+fn add_drain_script(layout: &mut Layout) {
+    allow_undo(layout);
+    layout.has_drain = true;
+    layout.has_drain_script = true;
+}
+
+#[test]
+fn notify_drain_does_not_run_for_a_move_that_is_undone() {
+    for_adjusted_layouts(34_000, 4, add_drain_script, |cluster| {
+        cluster.connect_client();
+        cluster.site.broken.insert(SECOND);
+        let id = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        assert_state(&cluster.outcome(id), &MoveState::Undone);
+
+        cluster.run_for(secs(30));
+        assert_eq!(cluster.drain_scripts(), 0);
+    });
+}
+
+#[test]
+fn notify_drain_runs_once_the_new_master_answers_the_client_probe() {
+    for_adjusted_layouts(35_000, 4, add_drain_script, |cluster| {
+        cluster.connect_client();
+        cluster.site.broken.insert(SECOND);
+        let id = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        cluster.wait_for_holder(secs(10), SECOND);
+        cluster.run_for(secs(1));
+        assert_eq!(cluster.drain_scripts(), 0);
+
+        cluster.site.broken.clear();
+        assert_state(&cluster.outcome(id), &MoveState::Verified);
+        cluster.wait_for(secs(1), "notify_drain", |cluster| cluster.drain_scripts() > 0);
+        cluster.run_for(secs(30));
+        assert_eq!(cluster.drain_scripts(), 1);
+    });
+}
+
 #[test]
 fn a_repeated_command_waits_for_the_first() {
     for_adjusted_layouts(33_000, 1, allow_undo, |cluster| {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, MacAddr};
-use vrrpd_proto::drain::{DrainEvent, OutgoingSignal};
+use vrrpd_proto::drain::{DrainEvent, OutgoingSignal, ProbeReport};
 use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply, Resume};
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
@@ -222,6 +222,13 @@ impl<W: Observer> Lan<W> {
     pub fn report_master(&mut self, host: usize, instance: &str, master: IpAddr) -> Done {
         self.begin_operation(host, &[HostState::Running])?;
         self.dispatch(host, Cause::Command, Event::ReportedMaster { instance, master });
+        Ok(())
+    }
+
+    /// Tells a host how far its client probes have come.
+    pub fn report_client_probes(&mut self, host: usize, reports: Vec<ProbeReport>) -> Done {
+        self.host_mut(host)?;
+        self.deliver(host, Input::Drain(DrainEvent::ClientProbes(reports)));
         Ok(())
     }
 

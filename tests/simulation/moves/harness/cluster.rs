@@ -266,6 +266,11 @@ impl Cluster {
         &self.failovers
     }
 
+    /// Returns how often the first node has run `notify_drain` since the test began.
+    pub(crate) fn drain_scripts(&self) -> usize {
+        self.lan.observer.drain_scripts()
+    }
+
     pub(crate) fn admin_state(&self, node: usize) -> AdminState {
         let states = self.lan.hosts()[node].admin_states().iter();
         states.map(|(_, admin)| admin.state).max().unwrap_or_default()

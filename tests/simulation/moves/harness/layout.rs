@@ -42,6 +42,7 @@ pub(crate) struct Layout {
     has_group: bool,
     has_fast_handover: bool,
     pub(crate) has_drain: bool,
+    pub(crate) has_drain_script: bool,
     pub(crate) has_scripts: bool,
     /// Whether a broken node lets the probe time out, instead of refusing its connection.
     pub(crate) is_failure_silent: bool,
@@ -65,6 +66,7 @@ impl Layout {
             has_group: random.chance(300),
             has_fast_handover: random.chance(500),
             has_drain: random.chance(300),
+            has_drain_script: false,
             has_scripts: random.chance(250),
             is_failure_silent: random.chance(500),
             without_word: if random.chance(250) { &[SECOND] } else { &[] },
@@ -114,6 +116,9 @@ impl Layout {
             lines += &format!("client_probe http://{vip}/{word}\n");
             if self.has_scripts {
                 lines += "notify_master /bin/true\n";
+            }
+            if self.has_drain_script {
+                lines += "notify_drain /bin/true\n";
             }
         }
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use vrrpd_model::config::ClientProbeTiming;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::ProbeReport;
+use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::track::{
     ClientFailure, ClientProbeMonitor, ClientProbeStatus, ClientRun, FailureKind, HeardMaster, PauseReason,
 };
@@ -86,6 +88,10 @@ impl Probe {
         let end = now + if failure == Some(FailureKind::Silent) { timing.timeout() } else { ms(1) };
         let failure = failure.map(|kind| ClientFailure { kind, text: "no answer".into() });
         self.running.push_back((end, ClientRun { began: now, failure, flows: Vec::new() }));
+    }
+
+    pub(super) fn report(&self, instance: InstanceId) -> ProbeReport {
+        ProbeReport::new(instance, &self.monitor, self.retries == EARLY_RETRIES)
     }
 
     pub(super) fn status(&self, now: Instant, instance: &Instance) -> ClientProbeStatus {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Action;
-use vrrpd_proto::vrrp::{Reason, State};
+use vrrpd_proto::vrrp::{NoticeKind, Reason, State};
 use vrrpd_simulate::lan::{Observer, Step};
 
 use crate::vrrp::harness::action_trace;
@@ -54,6 +54,8 @@ pub(super) struct Timeline {
     lapses: Lapses,
     /// The nodes that have been the only holder of the first VIP, in order.
     path: Vec<usize>,
+    /// How often the first holder has run `notify_drain`.
+    drain_scripts: usize,
     /// The events that have not been taken yet, each with its node.
     events: Vec<(usize, InstanceEvent)>,
 }
@@ -65,6 +67,7 @@ impl Timeline {
             vips.iter().map(|&vip| Placement { vip, holders: vec![holder], since: now }).collect();
         self.lapses = Lapses::default();
         self.path = vec![holder];
+        self.drain_scripts = 0;
     }
 
     pub(super) fn lapses(&self, now: Instant) -> Lapses {
@@ -77,6 +80,10 @@ impl Timeline {
 
     pub(super) fn path(&self) -> &[usize] {
         &self.path
+    }
+
+    pub(super) fn drain_scripts(&self) -> usize {
+        self.drain_scripts
     }
 
     pub(super) fn take_events(&mut self) -> Vec<(usize, InstanceEvent)> {
@@ -93,6 +100,10 @@ impl Timeline {
                 Action::Vrrp(id, action) if Some(*id) == probed => {
                     if let Some((state, notice)) = action.transition() {
                         self.events.push((step.host, InstanceEvent::Entered(state, notice.reason)));
+                    }
+                    let kind = action.script_notice().map(|notice| notice.kind);
+                    if kind == Some(NoticeKind::Draining) && self.path.first() == Some(&step.host) {
+                        self.drain_scripts += 1;
                     }
                 }
                 _ => {}

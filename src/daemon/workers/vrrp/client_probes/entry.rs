@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::{ProbeProgress, ProbeReport};
+use vrrpd_proto::drain::ProbeReport;
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::track::{
     ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey, SkippedLine,
@@ -81,16 +81,7 @@ impl Entry {
     }
 
     pub(super) fn report(&self, instance: InstanceId) -> ProbeReport {
-        // The first run against a new master is about to start.
-        let is_running = self.monitor.is_running() || self.phase == Phase::FirstOfNewMaster;
-        let progress = if !self.monitor.awaits_answer() {
-            ProbeProgress::Settled
-        } else if is_running {
-            ProbeProgress::Unanswered
-        } else {
-            ProbeProgress::AwaitingMaster
-        };
-        ProbeReport { instance, progress, verification_time: self.monitor.longest_verification() }
+        ProbeReport::new(instance, &self.monitor, self.phase == Phase::FirstOfNewMaster)
     }
 
     /// Whether the instance was MASTER when this entry last saw it.

@@ -131,8 +131,13 @@ impl Cluster {
             Some(_) if self.layout.is_failure_silent => Some(FailureKind::Silent),
             Some(_) => Some(FailureKind::Refused),
         };
-        let instance = self.lan.hosts()[node].engine().unwrap().instances().next().unwrap();
-        self.daemons[node].probe.advance(now, instance, failure);
+        let engine = self.lan.hosts()[node].engine().unwrap();
+        self.daemons[node].probe.advance(now, engine.instances().next().unwrap(), failure);
+
+        if engine.view().needs_probe_reports() {
+            let report = self.daemons[node].probe.report(engine.ids().next().unwrap());
+            self.lan.report_client_probes(node, vec![report]).unwrap();
+        }
     }
 
     fn advance_moves(&mut self, node: usize) {
