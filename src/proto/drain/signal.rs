@@ -47,7 +47,7 @@ pub struct Signal {
 }
 
 /// A number that the node that asks chooses, and that the other repeats. An answer from another host or for an earlier
-/// drain therefore has no effect. Its last byte is an [`InstanceTag`], except in the requests of 2.0.0.
+/// drain therefore has no effect. Its last byte is an `InstanceTag`, except in the requests of 2.0.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cookie(pub u32);
 
