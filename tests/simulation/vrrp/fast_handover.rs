@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd_proto::engine::{MoveMethod, OperatorAction, TargetOutcome};
+use vrrpd_proto::engine::{MoveMethod, OperatorAction, OperatorReply, TargetOutcome};
 use vrrpd_simulate::lan::{Flow, LossModel};
 
 use super::harness::client::comparison::{self, Verdict};
@@ -202,7 +202,9 @@ fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
             let mut cluster = Cluster::start(1, &[master.clone(), single(100, "nopreempt")]);
             cluster.send(0, action);
             cluster.lan.run_for(HANDOVER_TIME);
-            assert!(format!("{:?}", cluster.lan.take_replies(0)).contains("HandedOver"));
+            let replies = cluster.lan.take_replies(0);
+            let [(_, OperatorReply::Ended(outcomes))] = &replies[..] else { panic!("{replies:?}") };
+            assert!(matches!(outcomes[..], [(_, TargetOutcome::Moved(..))]), "{outcomes:?}");
             assert_uninterrupted(&cluster, 1);
             assert_eq!(
                 cluster.record().actions(),
