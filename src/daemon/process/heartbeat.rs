@@ -25,12 +25,14 @@ pub(crate) struct Heartbeat {
     next: Instant,
     /// The worker has sent its first heartbeat.
     has_started: bool,
+    /// Whether the previous check has found no recent heartbeat.
+    is_overdue: bool,
 }
 
 impl Heartbeat {
     /// Creates the hang detector for a worker that was started at `now`.
     pub(crate) fn new(now: Instant) -> Self {
-        Self { from: now, next: now + TIMEOUT, has_started: false }
+        Self { from: now, next: now + TIMEOUT, has_started: false, is_overdue: false }
     }
 
     /// Returns the time of the next heartbeat check.
@@ -50,11 +52,18 @@ impl Heartbeat {
         self.has_started |= last.is_some();
         let timeout = if self.has_started { TIMEOUT } else { START_TIMEOUT };
         let last_alive = last.unwrap_or(Instant::ZERO).max(self.from);
-        let is_hung = now.since(last_alive) >= timeout;
+        let is_overdue = now.since(last_alive) >= timeout;
+        let was_overdue = std::mem::replace(&mut self.is_overdue, is_overdue);
+        if is_overdue && !was_overdue {
+            // A pause of the machine that has ended just now does not delay this check. The worker needs a moment to run.
+            self.next = now + PAUSE_THRESHOLD;
+            return false;
+        }
+
         // A worker that has been killed but does not exit is checked again. So is one with a longer timeout for a start or
         // a reload, which its next heartbeat ends.
-        self.next = if is_hung { now + TIMEOUT } else { (last_alive + timeout).min(now + TIMEOUT) };
-        is_hung
+        self.next = if is_overdue { now + TIMEOUT } else { (last_alive + timeout).min(now + TIMEOUT) };
+        is_overdue
     }
 }
 
@@ -64,6 +73,16 @@ mod tests {
 
     fn at(milliseconds: u64) -> Instant {
         Instant::ZERO + Duration::from_millis(milliseconds)
+    }
+
+    /// Runs the planned checks, and returns the time of the first one that reports a hang.
+    fn detection(heartbeat: &mut Heartbeat, last: Option<Instant>) -> Instant {
+        loop {
+            let now = heartbeat.next();
+            if heartbeat.is_hung(now, last) {
+                return now;
+            }
+        }
     }
 
     #[test]
@@ -83,7 +102,7 @@ mod tests {
         let mut heartbeat = Heartbeat::new(at(0));
         assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         assert_eq!(heartbeat.next(), at(9_900));
-        assert!(heartbeat.is_hung(at(9_900), Some(at(4_900))));
+        assert_eq!(detection(&mut heartbeat, Some(at(4_900))), at(10_150));
     }
 
     #[test]
@@ -92,8 +111,8 @@ mod tests {
         assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
         // The worker's previous heartbeat has postponed this check.
         assert!(!heartbeat.is_hung(at(65_000), Some(at(61_000))));
-        assert!(heartbeat.is_hung(heartbeat.next(), Some(at(61_000))));
-        assert_eq!(heartbeat.next(), at(71_000));
+        assert_eq!(detection(&mut heartbeat, Some(at(61_000))), at(66_250));
+        assert_eq!(heartbeat.next(), at(71_250));
     }
 
     #[test]
@@ -103,17 +122,21 @@ mod tests {
         // The machine was paused for a minute, and the supervisor runs first.
         assert!(!heartbeat.is_hung(at(70_000), Some(at(4_900))));
         // The worker does not recover.
-        assert!(heartbeat.is_hung(at(75_000), Some(at(4_900))));
+        assert_eq!(detection(&mut heartbeat, Some(at(4_900))), at(75_250));
+    }
+
+    #[test]
+    fn a_pause_of_exactly_the_timeout_is_no_hang() {
+        let mut heartbeat = Heartbeat::new(at(0));
+        assert!(!heartbeat.is_hung(at(5_000), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(at(9_950), Some(at(4_900))));
+        assert!(!heartbeat.is_hung(heartbeat.next(), Some(at(9_960))));
     }
 
     #[test]
     fn the_first_heartbeat_has_a_longer_timeout() {
         let mut heartbeat = Heartbeat::new(at(0));
-        let mut now = heartbeat.next();
-        while !heartbeat.is_hung(now, None) {
-            now = heartbeat.next();
-        }
-        assert_eq!(now, at(60_000));
+        assert_eq!(detection(&mut heartbeat, None), at(60_250));
     }
 
     #[test]
@@ -123,6 +146,6 @@ mod tests {
             assert!(!heartbeat.is_hung(heartbeat.next(), Some(at(last))));
         }
         assert_eq!(heartbeat.next(), at(16_000));
-        assert!(heartbeat.is_hung(at(16_000), Some(at(11_000))));
+        assert_eq!(detection(&mut heartbeat, Some(at(11_000))), at(16_250));
     }
 }
