@@ -40,10 +40,11 @@ impl Timing {
     /// Returns the timing for the adverts of another router, given the instance's advert interval and the sender's.
     pub(super) fn of_adverts(own: Duration, senders: Duration) -> Self {
         // Three intervals, less half an interval so that jitter does not make it four.
-        let threshold = (own * 5 / 2).max(MIN_ADVERT_THRESHOLD);
+        let three_intervals = own * 5 / 2;
         Self {
-            threshold,
-            max_pause: threshold.max(senders * 3 / 2),
+            threshold: three_intervals.max(MIN_ADVERT_THRESHOLD),
+            // Each hiccup ends with an advert of the interim master. Those of several hiccups must not add up.
+            max_pause: three_intervals.max(MIN_ADVERT_THRESHOLD / 2).max(senders * 3 / 2),
             timeout: MIN_TIMEOUT.max(senders + ADVERT_SLACK),
         }
     }
