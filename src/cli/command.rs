@@ -39,6 +39,11 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         (ControlCommand::Maintenance { on: true, names, .. }, Ok(reply)) if reply.value.done => {
             wait_for_drains(names, MoveKind::of(command).is_some(), json, reply, read_socket)
         }
+        (ControlCommand::Switchover { back: false, names, .. }, Ok(reply)) if reply.value.done => {
+            let status = describe_reply(command, json, Ok(reply), read_socket).print_reply();
+            drain_wait::report_start(read_socket, names);
+            status
+        }
         (_, reply) => describe_reply(command, json, reply, read_socket).print_reply(),
     }
 }

@@ -1,5 +1,5 @@
 //! Makes `vrrpd maintenance on` wait until the instances have drained their TCP connections, and until the daemon
-//! has verified that their VIPs are still served.
+//! has verified that their VIPs are still served. `vrrpd switchover` waits only until the drains have begun to work.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -15,13 +15,15 @@ use vrrpd_proto::health::Code;
 use super::stream::Stream;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The same after the drain, when only one run of the client probe is awaited.
-const FINAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The same when only the beginning of a drain, or one run of the client probe, is awaited.
+const SHORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The time between two lines of progress on a terminal, and in a pipe or file.
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(2);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long the status may be unavailable, as it is while the VRRP process is being replaced.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// A node gives up a drain for which no master forwards after 3 s. The rest is for counting the connections.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit on the instances that one line describes.
 const MAX_INSTANCES: usize = 3;
 
@@ -70,7 +72,7 @@ pub(super) fn wait(
                 let draining: Vec<Instance> =
                     node.instances.iter().filter(|one| is_draining(one)).cloned().collect();
                 if draining.is_empty() && is_verifying {
-                    thread::sleep(FINAL_POLL_INTERVAL);
+                    thread::sleep(SHORT_POLL_INTERVAL);
                     continue;
                 }
                 if draining.is_empty() {
@@ -92,6 +94,29 @@ pub(super) fn wait(
             Err(_) => {}
         }
         thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Waits until it is known whether the instances or sync groups in `names` drain, and prints why connections break.
+pub(super) fn report_start(socket: &Path, names: &[String]) {
+    let deadline = Instant::now() + START_TIMEOUT;
+    // The move has succeeded, whether or not the status is available.
+    while let Ok(node) = status(socket, names) {
+        if !node.instances.iter().any(is_starting_to_drain) || deadline <= Instant::now() {
+            return print(&Ending::default().new_warnings(&node.instances));
+        }
+        thread::sleep(SHORT_POLL_INTERVAL);
+    }
+}
+
+fn is_starting_to_drain(instance: &Instance) -> bool {
+    let Some(drain) = instance.drain.as_ref().filter(|drain| drain.role == DrainRole::Draining) else {
+        return false;
+    };
+    match drain.connections {
+        None => true,
+        Some(0) => false,
+        Some(_) => drain.awaits_forwarding,
     }
 }
 

@@ -183,7 +183,7 @@ pub static ALL: &[Lint] = &[
         code: "drain-differs",
         title: "the nodes differ in `drain_connections`",
         why: "A connection survives a planned move only while the old master drains it and the new master forwards it. \
-              If only the new master has the keyword, a client also waits up to 3 s longer for its reset.",
+              If only the new master has the keyword, a client also waits up to 4 s longer for its reset.",
         example: "a.conf: drain_connections 60\nb.conf: (no drain_connections)",
         remedy: "Use the same `drain_connections` on all nodes.",
     },

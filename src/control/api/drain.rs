@@ -14,12 +14,18 @@ pub struct Drain {
     /// `draining` on the old master, which finishes its connections. `forwarding` on the new master, which forwards
     /// their packets.
     pub role: DrainRole,
-    /// The deadline for the drain or the forwarding.
+    /// Whether `until` is a deadline. If not, it is the end of a lease that the daemon renews.
+    #[serde(default = "has_limit_in_earlier_versions")]
+    pub has_limit: bool,
+    /// When the drain or the forwarding ends.
     pub until: Timestamp,
     /// The seconds left until the time in `until`, rounded up.
     pub seconds_left: u64,
     /// The number of connections still open on the old master. `None` before the first count, and on the new master.
     pub connections: Option<u64>,
+    /// Whether the old master has yet to learn that the new one forwards.
+    #[serde(default)]
+    pub awaits_forwarding: bool,
     /// The old master, to which this node forwards established connections. `None` on the old master, and after an
     /// upgrade.
     pub predecessor: Option<IpAddr>,
@@ -27,14 +33,34 @@ pub struct Drain {
 
 impl Drain {
     pub(crate) fn of(status: DrainStatus, clock: WallClock) -> Self {
-        let (role, until, connections, predecessor) = match status {
-            DrainStatus::Draining { until, connections } => (DrainRole::Draining, until, connections, None),
-            DrainStatus::Forwarding { until, predecessor } => {
-                (DrainRole::Forwarding, until, None, predecessor)
+        match status {
+            DrainStatus::Draining { until, has_limit, connections, is_confirmed } => Self {
+                connections,
+                awaits_forwarding: !is_confirmed,
+                ..Self::new(DrainRole::Draining, clock.at(until), has_limit)
+            },
+            DrainStatus::Forwarding { until, has_limit, predecessor } => {
+                Self { predecessor, ..Self::new(DrainRole::Forwarding, clock.at(until), has_limit) }
             }
-        };
-        let until = clock.at(until);
-        let left = (until.0 - chrono::Utc::now()).to_std().unwrap_or_default();
-        Self { role, until, seconds_left: left.as_secs_f64().ceil() as u64, connections, predecessor }
+        }
     }
+
+    fn new(role: DrainRole, until: Timestamp, has_limit: bool) -> Self {
+        let left = (until.0 - chrono::Utc::now()).to_std().unwrap_or_default();
+        let seconds_left = left.as_secs_f64().ceil() as u64;
+        Self {
+            role,
+            has_limit,
+            until,
+            seconds_left,
+            connections: None,
+            awaits_forwarding: false,
+            predecessor: None,
+        }
+    }
+}
+
+/// In 2.0.0, which another node may run, every drain has a time limit.
+fn has_limit_in_earlier_versions() -> bool {
+    true
 }

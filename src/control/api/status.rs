@@ -183,7 +183,7 @@ pub struct Instance {
     /// until the time limit of `drain_connections` has passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_warning: Option<String>,
-    /// The last ten hiccups (failures of up to 2 s) since the VRRP process started, oldest first. Without
+    /// The last ten hiccups (failures of up to 3 s) since the VRRP process started, oldest first. Without
     /// `drain_connections`, only stalls of the master (kind `pause`) are recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hiccups: Vec<Hiccup>,

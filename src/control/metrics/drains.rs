@@ -15,7 +15,8 @@ pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], clock:
         return;
     }
 
-    let help = "Seconds for which the instance still drains or forwards TCP connections, at most.";
+    let help =
+        "Seconds until the drain or the forwarding of TCP connections ends, unless its lease is renewed.";
     let mut family = out.gauge("vrrpd_drain_remaining_seconds", help);
     for (name, drain) in &drains {
         family.sample(&[("name", name), ("role", drain.role.as_str())], drain.seconds_left);

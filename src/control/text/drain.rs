@@ -8,7 +8,8 @@ pub fn describe_drain(drain: &Drain) -> String {
     if drain.role == DrainRole::Forwarding {
         let predecessor =
             drain.predecessor.map_or("the previous master".to_owned(), |address| address.to_string());
-        return format!("forwarding the TCP connections of {predecessor} for at most {seconds} s");
+        let limit = if drain.has_limit { format!(" for at most {seconds} s") } else { String::new() };
+        return format!("forwarding the TCP connections of {predecessor}{limit}");
     }
 
     let connections = match drain.connections {
@@ -16,5 +17,9 @@ pub fn describe_drain(drain: &Drain) -> String {
         Some(1) => "1 TCP connection".to_owned(),
         Some(count) => format!("{count} TCP connections"),
     };
-    format!("draining {connections}, {seconds} s left")
+    if drain.has_limit {
+        format!("draining {connections}, {seconds} s left")
+    } else {
+        format!("draining {connections}, without a time limit")
+    }
 }

@@ -54,6 +54,8 @@ pub(crate) enum Job {
 pub(crate) enum RunOutcome {
     Passed,
     Failed(Redacted, Option<SmtpFault>),
+    /// A probe of a [`Job::Script`] has failed, because its connection was refused.
+    Refused(Redacted),
     /// A local error prevented the run, so the state of the server is unknown.
     Unknown(String),
     /// The result of a [`Job::Client`].
@@ -74,6 +76,7 @@ impl RunOutcome {
         match self {
             Self::Passed => Self::Passed,
             Self::Failed(reason, smtp) => Self::Failed(reason.map(sanitize), smtp),
+            Self::Refused(reason) => Self::Refused(reason.map(sanitize)),
             Self::Unknown(reason) => Self::Unknown(sanitize(&reason)),
             Self::Client { failure, mut flows } => {
                 flows.truncate(Flow::MAX_PER_RUN);
@@ -101,7 +104,7 @@ impl From<RunOutcome> for Outcome {
             RunOutcome::Passed => Self::Passed { weight: None },
             RunOutcome::Failed(reason, smtp) => Self::Failed(CheckFailure::Network { reason, smtp }),
             RunOutcome::Unknown(reason) => Self::Unknown(reason),
-            RunOutcome::Client { .. } => {
+            RunOutcome::Refused(_) | RunOutcome::Client { .. } => {
                 Self::Unknown("the check client has sent an invalid result".to_owned())
             }
         }

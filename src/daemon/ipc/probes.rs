@@ -11,7 +11,7 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{ClientProbe, Model, Probe, VrrpScript};
 use vrrpd_model::units::{Instant, stable_hash};
-use vrrpd_proto::track::{ClientFailure, ClientRun, Flow, ProbeKey, RunResult};
+use vrrpd_proto::track::{ClientFailure, ClientRun, Flow, ProbeKey, RunEnd, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
 use vrrpd_sys::kernel;
 
@@ -187,7 +187,12 @@ fn sanitized(report: ProbeReport) -> ProbeReport {
     match report {
         ProbeReport::Check(result) => {
             let cause = || result.output.clone().unwrap_or_default().visible_within(ProbeFailure::MAX_LEN);
-            ProbeReport::Check(RunResult::of_probes(result.at.min(now), (!result.is_success()).then(cause)))
+            let at = result.at.min(now);
+            if result.end == RunEnd::ProbeRefused {
+                ProbeReport::Check(RunResult::of_refusal(at, cause()))
+            } else {
+                ProbeReport::Check(RunResult::of_probes(at, (!result.is_success()).then(cause)))
+            }
         }
         ProbeReport::Client(ClientRun { began, failure, mut flows }) => {
             flows.truncate(Flow::MAX_PER_RUN);

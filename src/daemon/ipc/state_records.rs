@@ -81,14 +81,17 @@ pub(crate) const MAX_SCRIPTS: usize = 8;
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
     [Condition::Unknown, Condition::Stopped, Condition::Running, Condition::Broken, Condition::Unclean];
-const DRAIN_PROGRESS: [Option<DrainProgress>; 7] = [
+const DRAIN_PROGRESS: [Option<DrainProgress>; 10] = [
     None,
-    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::AwaitingSuccessor }),
-    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::AwaitingProbe }),
-    Some(DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::Done }),
+    Some(DrainProgress { kind: DrainKind::Commanded, notice: NoticeProgress::AwaitingSuccessor }),
+    Some(DrainProgress { kind: DrainKind::Commanded, notice: NoticeProgress::AwaitingProbe }),
+    Some(DrainProgress { kind: DrainKind::Commanded, notice: NoticeProgress::Done }),
     Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::AwaitingSuccessor }),
     Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::AwaitingProbe }),
     Some(DrainProgress { kind: DrainKind::AfterFailure, notice: NoticeProgress::Done }),
+    Some(DrainProgress { kind: DrainKind::Preempted, notice: NoticeProgress::AwaitingSuccessor }),
+    Some(DrainProgress { kind: DrainKind::Preempted, notice: NoticeProgress::AwaitingProbe }),
+    Some(DrainProgress { kind: DrainKind::Preempted, notice: NoticeProgress::Done }),
 ];
 
 /// The saved state of one VRRP instance or sync group.

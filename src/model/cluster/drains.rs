@@ -18,7 +18,7 @@ pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<I
             Some(own) if own == most => continue,
             Some(own) => (
                 format!("`drain_connections` is {most} on {has} and {own} on {other}"),
-                format!("a connection breaks {own} s after a planned move"),
+                format!("a connection to {other} breaks already {own} s after a planned move"),
             ),
             None => (
                 format!("{has} has `drain_connections` and {other} does not"),

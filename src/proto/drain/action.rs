@@ -43,6 +43,8 @@ pub(crate) enum InstanceEffect {
     Announce,
     /// Run `notify_drain`.
     Notify,
+    /// Let the next [`Self::Notify`] run the sync group's script again.
+    RearmGroupScript,
     /// Send the last advert as MASTER again, because the winner has not received it.
     RepeatPartingAdvert,
     /// Stop waiting for the rules of a master, which are installed or have failed.
@@ -58,18 +60,16 @@ pub enum DrainAction {
         target: Arc<DrainTarget>,
         until: Instant,
     },
-    /// Forward the segments of unknown connections until the given time. The instance's later actions must wait for the
-    /// rules. The result is [`DrainEvent::Forwarding`] or [`DrainEvent::NotForwarding`].
-    Forward {
-        request: RequestId,
-        target: Arc<DrainTarget>,
-        to: MacAddr,
-        /// Whether a previous VRRP process has installed the rules.
-        is_resumed: bool,
-        until: Instant,
-        /// Whether this node was still draining, so that it probably has connections already.
-        was_draining: bool,
-    },
+    /// Forward the segments of unknown connections. The instance's later actions must wait for the rules. The result is
+    /// [`DrainEvent::Forwarding`] or [`DrainEvent::NotForwarding`].
+    Forward(ForwardRules),
+    /// Extend the rules of [`Self::Forward`] until this time.
+    RenewForwarding(Instant),
+    /// Begin or stop noting which connections are forwarded, because the predecessor does not answer.
+    WatchSegments(bool),
+    /// Like [`Self::StopForwarding`], and then reset the noted connections. Their clients would otherwise wait for seconds
+    /// until their next retransmission.
+    ResetForwarded,
     /// Drop the segments of unknown connections until the given time, [`Self::Forward`] or [`Self::StopForwarding`]. The
     /// instance's later actions must wait for the rules. The results are those of [`Self::Forward`].
     Withhold {
@@ -81,7 +81,7 @@ pub enum DrainAction {
     ConfirmForwarding,
     StopForwarding,
     /// Accept the TCP and ICMP packets that arrive for the VIPs until the given time, without holding the VIPs. A
-    /// failure is reported as [`DrainEvent::NotKept`].
+    /// repetition changes that time. A failure is reported as [`DrainEvent::NotKept`].
     Keep {
         request: RequestId,
         target: Arc<DrainTarget>,
@@ -106,6 +106,30 @@ pub enum DrainAction {
     /// Send a signal when the resets have left and the instance's earlier actions are complete. The successor then
     /// announces the VIPs, which must follow this node's last segment.
     SignalAfterResets(OutgoingSignal),
+}
+
+/// The arguments of [`DrainAction::Forward`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForwardRules {
+    pub request: RequestId,
+    pub target: Arc<DrainTarget>,
+    pub to: MacAddr,
+    pub until: Instant,
+    pub start: ForwardStart,
+}
+
+/// What a master's kernel may already have when it begins to forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ForwardStart {
+    /// Probably no connection, unless it holds the VIPs.
+    Takeover,
+    /// The connections of its own drain.
+    TakeoverInDrain,
+    /// Its connections from before a hiccup. It may also have answered SYNs that were queued meanwhile, although another
+    /// node has accepted their connections.
+    Return,
+    /// The rules of a previous VRRP process.
+    Resumed,
 }
 
 /// What the kernel can do for a master that forwards.

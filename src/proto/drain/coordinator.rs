@@ -13,7 +13,7 @@ use super::departure::Departure;
 use super::drain::Drain;
 use super::endpoint::Endpoint;
 use super::forwarding::{Destination, Forwarding};
-use super::grace::Health;
+use super::health::Health;
 use super::mac_table::HeardAdvert;
 use super::notice::Notice;
 use super::probes::ProbeTable;
@@ -34,6 +34,10 @@ const PREPARATION_MARGIN: Duration = Duration::from_secs(1);
 const PAUSE_PER_COUNT: u32 = 10;
 const MIN_PAUSE: Duration = Duration::from_millis(250);
 const MAX_PAUSE: Duration = Duration::from_millis(1500);
+/// The same for drains that have lasted for [`LONG_DRAIN`]. The counts then take 1% of a CPU.
+const LONG_PAUSE_PER_COUNT: u32 = 100;
+const MAX_LONG_PAUSE: Duration = Duration::from_secs(30);
+const LONG_DRAIN: Duration = Duration::from_secs(60);
 
 /// The state of `drain_connections` on one node.
 #[derive(Debug, Default)]
@@ -157,25 +161,45 @@ impl DrainCoordinator {
         now: Instant,
         settings: DrainSettings,
         mac: MacAddr,
-        until: Instant,
         out: &mut Vec<DrainEffect>,
     ) {
         let id = settings.id();
-        self.advance_new_master(
-            now,
-            id,
-            new_master::Input::Resumed { settings, to: Destination::resumed(mac), until },
-            out,
-        );
+        let input = new_master::Input::Resumed { settings, to: Destination::resumed(mac) };
+        self.advance_new_master(now, id, input, out);
     }
 
     /// Limits the present and future drains to the time for which a shutdown waits.
     pub(crate) fn begin_stop(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
         let until = *self.node.stop_deadline.get_or_insert(now + SHUTDOWN_WAIT);
         for record in self.records.values_mut() {
-            record.advance_old_master(now, old_master::Input::Shutdown(until), &mut self.node, out);
+            record.begin_stop(now, until, &mut self.node, out);
         }
         self.advance_delayed_notices(now, out);
+
+        // The next count of a long drain may be due only after the shutdown's wait.
+        if let Counting::DueAt(at) = self.counting {
+            self.counting = Counting::DueAt(at.min(now + MAX_PAUSE));
+        }
+    }
+
+    /// Gives an instance's drain `time` from now on, unless it has a time limit. A command takes the node out of service.
+    pub(crate) fn start_limit(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        time: Duration,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        if let Some(record) = self.records.get_mut(&id)
+            && record.start_limit(now, time, &mut self.node, out)
+        {
+            self.count_soon(now);
+        }
+    }
+
+    /// Records that a reload has lowered the priority of a master, or of another member of its sync group.
+    pub(crate) fn record_demotion(&mut self, id: InstanceId) {
+        self.record(id).0.record_demotion();
     }
 
     fn advance_old_master(
@@ -204,9 +228,16 @@ impl DrainCoordinator {
 
 /// Health, adverts and signals.
 impl DrainCoordinator {
-    /// Returns the instances whose health must be passed to [`Self::record_health`].
-    pub(crate) fn depending_on_health(&self) -> impl Iterator<Item = InstanceId> {
-        self.records.iter().filter(|(_, record)| record.depends_on_health()).map(|(id, _)| *id)
+    /// Returns the instances whose health must be passed to [`Self::record_health`]. `is_impaired` is set if any
+    /// instance of this node has a fault or a penalty.
+    pub(crate) fn depending_on_health(&self, is_impaired: bool) -> Vec<InstanceId> {
+        let mut ids = Vec::new();
+        for (id, record) in &self.records {
+            if record.awaits_recovery() || (is_impaired && record.depends_on_health()) {
+                ids.push(*id);
+            }
+        }
+        ids
     }
 
     pub(crate) fn record_health(
@@ -459,7 +490,11 @@ impl DrainCoordinator {
 
     fn record_counts(&mut self, now: Instant, counts: Vec<ConnectionCount>, out: &mut Vec<DrainEffect>) {
         let Counting::RunningSince(started) = self.counting else { return };
-        let pause = (now.since(started) * PAUSE_PER_COUNT).clamp(MIN_PAUSE, MAX_PAUSE);
+        let pause = if self.drains().all(|drain| drain.awaited_since() + LONG_DRAIN <= now) {
+            (now.since(started) * LONG_PAUSE_PER_COUNT).clamp(MAX_PAUSE, MAX_LONG_PAUSE)
+        } else {
+            (now.since(started) * PAUSE_PER_COUNT).clamp(MIN_PAUSE, MAX_PAUSE)
+        };
         self.counting = Counting::DueAt(now + pause);
 
         for count in counts {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::grace::Health;
+use super::health::Health;
 use crate::vrrp::{Election, Handover, LeaveCause, Left, MovePurpose, SwitchoverRole};
 
 /// How long after the end of the longest skew time the first advert of a busy successor may arrive.
@@ -19,13 +19,20 @@ pub(crate) enum Departure {
 /// The situation in which a drain begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DrainStart {
-    /// Another node is MASTER already.
-    Replaced,
-    /// The instance has sent priority 0. The connections are reset unless a successor advertises within this time.
-    Resigned(Duration),
-    /// The instance has failed or was stalled, and may take the VIPs back. The connections are reset unless it is
-    /// healthy at the end of the grace period.
+    /// A command has moved the VIPs.
+    Commanded(Successor),
+    /// A healthy node has lost an election, or a client probe has made it switch over.
+    Preempted(Successor),
+    /// The instance has failed or was stalled, and may take the VIPs back.
     Failed { health: Health, has_successor: bool },
+}
+
+/// How far another node has replaced a healthy master.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Successor {
+    Present,
+    /// The instance has sent priority 0. The connections are reset unless a successor advertises within this time.
+    DueWithin(Duration),
 }
 
 /// The condition of an instance's election group when the instance leaves MASTER.
@@ -48,14 +55,17 @@ enum Outlook {
     /// A command has moved the VIPs. The service may have closed its listening socket on purpose, so a failing check
     /// means nothing.
     Command,
-    /// The node has lost an election. That is a failure if a tracked object has lowered its priority.
+    /// The node has lost an election, or has switched over by itself. That is a failure if a tracked object has lowered its priority.
     Election,
 }
 
 impl GroupCondition {
-    pub(crate) fn add_member(&mut self, member: &Election, has_penalty: bool, health: Health) {
+    pub(crate) fn new(health: Health) -> Self {
+        Self { health, ..Self::default() }
+    }
+
+    pub(crate) fn add_member(&mut self, member: &Election, has_penalty: bool) {
         self.is_degraded |= has_penalty;
-        self.health = self.health.max(health);
         self.successor_wait = self.successor_wait.max(member.successor_wait());
     }
 }
@@ -63,34 +73,39 @@ impl GroupCondition {
 impl Departure {
     /// `has_successor` is set if the instance now follows another master.
     pub(crate) fn after(left: Left, group: GroupCondition, has_successor: bool) -> Self {
-        let has_failed = match outlook(left) {
+        let start = match outlook(left) {
             Outlook::Reset => return Self::Reset,
-            Outlook::Failure => true,
-            Outlook::Command => left.was_stalled,
-            Outlook::Election => left.was_stalled || group.is_degraded,
-        };
-
-        if has_failed && group.health == Health::Lost {
-            return Self::Reset;
-        }
-
-        let start = if has_failed {
-            DrainStart::Failed { health: group.health, has_successor }
-        } else if left.has_waited {
-            // `fast_handover` has already waited as long as a shutdown allows.
-            let remaining = group.successor_wait.saturating_sub(Handover::MAX_WAIT_AT_STOP);
-            DrainStart::Resigned(remaining + SUCCESSOR_DELAY)
-        } else if left.has_resigned {
-            DrainStart::Resigned(group.successor_wait + SUCCESSOR_DELAY)
-        } else {
-            DrainStart::Replaced
+            Outlook::Command if !left.was_stalled => DrainStart::Commanded(successor(left, group)),
+            Outlook::Election if !left.was_stalled && !group.is_degraded => {
+                DrainStart::Preempted(successor(left, group))
+            }
+            Outlook::Failure | Outlook::Command | Outlook::Election => {
+                if group.health == Health::Lost {
+                    return Self::Reset;
+                }
+                DrainStart::Failed { health: group.health, has_successor }
+            }
         };
         Self::Drain(start)
     }
 }
 
+fn successor(left: Left, group: GroupCondition) -> Successor {
+    if left.has_waited {
+        // `fast_handover` has already waited as long as a shutdown allows.
+        Successor::DueWithin(
+            group.successor_wait.saturating_sub(Handover::MAX_WAIT_AT_STOP) + SUCCESSOR_DELAY,
+        )
+    } else if left.has_resigned {
+        Successor::DueWithin(group.successor_wait + SUCCESSOR_DELAY)
+    } else {
+        Successor::Present
+    }
+}
+
 fn outlook(left: Left) -> Outlook {
     let is_moving = matches!(left.role, SwitchoverRole::Leaving { .. });
+    let is_automatic = left.role.purpose() == Some(MovePurpose::Failover);
     let is_release = matches!(left.role, SwitchoverRole::Leaving { is_release: true, .. });
 
     match left.cause {
@@ -116,7 +131,7 @@ fn outlook(left: Left) -> Outlook {
         | LeaveCause::GroupLeft => {
             if is_release {
                 Outlook::Reset
-            } else if is_moving {
+            } else if is_moving && !is_automatic {
                 Outlook::Command
             } else {
                 Outlook::Election

@@ -3,15 +3,19 @@
 use std::fmt;
 use std::time::Duration;
 
+use tracing::info;
 use vrrpd_model::units::Instant;
 
 use super::action::{ConnectionCount, CountTarget, DrainAction, DrainEffect, RequestId};
-use super::departure::DrainStart;
-use super::grace::{Grace, Health};
+use super::departure::{DrainStart, Successor};
+use super::grace::Grace;
+use super::health::Health;
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
 use super::status::{DrainKind, DrainStatus};
-use super::timing::{ANSWER_TIMEOUT, GRACE_PERIOD, QUERY_GAP, QUERY_TIMEOUT, SETTLE_TIME};
+use super::timing::{
+    ANSWER_TIMEOUT, QUERY_GAP, QUERY_TIMEOUT, RENEWAL_INTERVAL, RESUMPTION_WAIT, SETTLE_TIME,
+};
 use super::warning::DrainWarning;
 
 /// How long before the kernel ends a drain its connections are reset, which needs the VIPs as source addresses.
@@ -30,8 +34,14 @@ pub(super) struct Drain {
     began: Instant,
     /// When the kernel stops accepting them.
     until: Instant,
+    term: Term,
+    follows_failure: bool,
     succession: Succession,
-    tolerance: Tolerance,
+    /// `None` once a command has given a healthy node its time limit. The service may then close its listening socket on
+    /// purpose, which fails its check.
+    grace: Option<Grace>,
+    /// When the drain ends unless the successor's queries resume.
+    unforwarded_until: Option<Instant>,
     shutdown: Option<Shutdown>,
     /// The result of the latest count.
     count: Option<ConnectionCount>,
@@ -40,21 +50,22 @@ pub(super) struct Drain {
 /// How far another node has taken over.
 #[derive(Clone, Copy, Debug)]
 enum Succession {
-    /// No other node is MASTER. The drain ends at this time unless one advertises.
-    Awaited { until: Instant },
+    /// No other node is MASTER. The drain ends at this time unless one advertises. After a failure there is no such
+    /// time, because this node may be the next master itself.
+    Awaited { until: Option<Instant> },
     /// Another node is MASTER, and receives all new connections from `settled_at` on.
     Advertised { settled_at: Instant },
     /// That node has shown by a query that it forwards. This is its latest one.
     Queried { settled_at: Instant, query: Signal, queried_at: Instant },
 }
 
-/// Whether the drain depends on this node's health.
+/// What the end of a drain's kernel state means.
 #[derive(Clone, Copy, Debug)]
-enum Tolerance {
-    /// It does not in a planned move. The service may have been told to stop listening, which fails its check.
-    Planned,
-    /// After a failure, it lasts only while the node is healthy, or within a grace period.
-    AfterFailure(Grace),
+enum Term {
+    /// It is the end of a lease, which is renewed at this time.
+    Leased { renew_at: Instant },
+    /// It is the time limit that a command has started at this time.
+    Limited { since: Instant },
 }
 
 /// The limits of a drain while the daemon stops. This node then cannot replace a master that fails.
@@ -73,6 +84,7 @@ pub(super) enum End {
     /// The grace period has passed.
     NotRecovered,
     NoSuccessor,
+    NotForwarded,
     ShutdownTimeUp,
     ShutdownWithoutMaster,
     /// A reload has removed the keyword or the instance.
@@ -88,7 +100,7 @@ pub(super) struct Limit {
 
 /// Beginning and end.
 impl Drain {
-    /// Makes the kernel keep the connections until the given time.
+    /// Makes the kernel keep the connections until the given time, which is a limit only after a command.
     pub(super) fn begin(
         now: Instant,
         settings: DrainSettings,
@@ -97,29 +109,42 @@ impl Drain {
         start: DrainStart,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
+        let advertised = Succession::Advertised { settled_at: now + SETTLE_TIME };
         let succession = match start {
-            DrainStart::Resigned(timeout) => Succession::Awaited { until: now + timeout },
-            // This node may be the next master itself.
-            DrainStart::Failed { has_successor: false, .. } => {
-                Succession::Awaited { until: now + GRACE_PERIOD + return_time(&settings) }
-            }
-            DrainStart::Replaced | DrainStart::Failed { .. } => {
-                Succession::Advertised { settled_at: now + SETTLE_TIME }
-            }
-        };
-        let tolerance = match start {
-            DrainStart::Failed { health, .. } => Tolerance::AfterFailure(Grace::begin(now, health)),
-            DrainStart::Replaced | DrainStart::Resigned(_) => Tolerance::Planned,
+            DrainStart::Commanded(successor) | DrainStart::Preempted(successor) => match successor {
+                Successor::Present => advertised,
+                Successor::DueWithin(time) => Succession::Awaited { until: Some(now + time) },
+            },
+            DrainStart::Failed { has_successor: true, .. } => advertised,
+            DrainStart::Failed { has_successor: false, .. } => Succession::Awaited { until: None },
         };
 
-        out.push(settings.action(DrainAction::Keep { request, target: settings.target().clone(), until }));
-        let drain =
-            Self { settings, request, began: now, until, succession, tolerance, shutdown: None, count: None };
+        let leased = Term::Leased { renew_at: now + RENEWAL_INTERVAL };
+        let (term, grace) = match start {
+            DrainStart::Commanded(_) => (Term::Limited { since: now }, None),
+            DrainStart::Preempted(_) => (leased, Some(Grace::healthy(now))),
+            DrainStart::Failed { health, .. } => (leased, Some(Grace::after_failure(now, health))),
+        };
+
+        let drain = Self {
+            settings,
+            request,
+            began: now,
+            until,
+            term,
+            follows_failure: matches!(start, DrainStart::Failed { .. }),
+            succession,
+            grace,
+            unforwarded_until: None,
+            shutdown: None,
+            count: None,
+        };
+        drain.keep(out);
         drain.drop_refusals(out);
         drain
     }
 
-    /// Continues the drain of a previous VRRP process.
+    /// Continues the drain of a previous VRRP process, which the kernel keeps until the given time.
     pub(super) fn resume(
         now: Instant,
         settings: DrainSettings,
@@ -128,15 +153,34 @@ impl Drain {
         kind: DrainKind,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let mut drain = Self::begin(now, settings, request, until, DrainStart::Replaced, out);
-        if kind == DrainKind::AfterFailure {
-            drain.tolerance = Tolerance::AfterFailure(Grace::resume(now));
+        if kind == DrainKind::Commanded {
+            return Self::begin(
+                now,
+                settings,
+                request,
+                until,
+                DrainStart::Commanded(Successor::Present),
+                out,
+            );
         }
-        drain
+
+        let until = now + settings.lease();
+        let drain =
+            Self::begin(now, settings, request, until, DrainStart::Preempted(Successor::Present), out);
+        Self { follows_failure: kind == DrainKind::AfterFailure, grace: Some(Grace::resume(now)), ..drain }
+    }
+
+    fn keep(&self, out: &mut Vec<DrainEffect>) {
+        let target = self.settings.target().clone();
+        out.push(self.settings.action(DrainAction::Keep {
+            request: self.request,
+            target,
+            until: self.until,
+        }));
     }
 
     fn drop_refusals(&self, out: &mut Vec<DrainEffect>) {
-        let drops_syns = self.grace().is_some_and(|grace| !grace.is_healthy());
+        let drops_syns = self.grace.is_some_and(|grace| !grace.is_healthy());
         let action = DrainAction::DropRefusals { target: self.settings.target().clone(), drops_syns };
         out.push(self.settings.action(action));
     }
@@ -161,25 +205,62 @@ impl Drain {
         }
     }
 
-    /// Returns the earliest of the drain's limits. Of two at the same time, the first one here gives the reason.
-    pub(super) fn limit(&self) -> Limit {
-        let mut limit = Limit { at: self.until - RESET_MARGIN, end: End::TimeUp };
-        if let Some(shutdown) = self.shutdown
-            && shutdown.until <= self.until
+    /// Returns the earliest of the drain's limits, if it has any. Of two at the same time, the first one here gives the
+    /// reason.
+    pub(super) fn limit(&self) -> Option<Limit> {
+        let time_limit = self.has_time_limit().then(|| self.until - RESET_MARGIN);
+        let (successor_limit, master_limit) = match self.succession {
+            Succession::Awaited { until: Some(until) } => (Some(until), None),
+            _ => (None, self.shutdown.map(|shutdown| shutdown.master_down_at)),
+        };
+        let limits = [
+            (self.shutdown.map(|shutdown| shutdown.until - RESET_MARGIN), End::ShutdownTimeUp),
+            (time_limit, End::TimeUp),
+            (self.grace_deadline(), End::NotRecovered),
+            (successor_limit, End::NoSuccessor),
+            (master_limit, End::ShutdownWithoutMaster),
+            (self.unforwarded_until, End::NotForwarded),
+        ];
+
+        let mut earliest: Option<Limit> = None;
+        for (at, end) in limits {
+            if let Some(at) = at
+                && earliest.is_none_or(|limit| at < limit.at)
+            {
+                earliest = Some(Limit { at, end });
+            }
+        }
+        earliest
+    }
+
+    /// Returns when the drain ends or renews its lease, whichever is earlier.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let renewal = if let Term::Leased { renew_at } = self.term { Some(renew_at) } else { None };
+        Instant::earliest(&[renewal, self.limit().map(|limit| limit.at)])
+    }
+
+    pub(super) fn renew_if_due(&mut self, now: Instant, out: &mut Vec<DrainEffect>) {
+        if let Term::Leased { renew_at } = self.term
+            && renew_at <= now
         {
-            limit = Limit { at: shutdown.until - RESET_MARGIN, end: End::ShutdownTimeUp };
+            self.term = Term::Leased { renew_at: now + RENEWAL_INTERVAL };
+            self.until = now + self.settings.lease();
+            self.keep(out);
         }
+    }
 
-        if let Some(at) = self.grace_deadline() {
-            limit.shorten_to(at, End::NotRecovered);
+    /// Gives the drain `time` from now on, unless it has a time limit already.
+    pub(super) fn start_limit(&mut self, now: Instant, time: Duration, out: &mut Vec<DrainEffect>) {
+        if self.has_time_limit() {
+            return;
         }
+        info!(instance = %self.settings.name(), "limiting the drain of TCP connections to {} s", time.as_secs());
+        self.term = Term::Limited { since: now };
+        self.until = now + time;
+        self.keep(out);
 
-        if let Succession::Awaited { until } = self.succession {
-            limit.shorten_to(until, End::NoSuccessor);
-        } else if let Some(shutdown) = self.shutdown {
-            limit.shorten_to(shutdown.master_down_at, End::ShutdownWithoutMaster);
-        }
-        limit
+        // The limit must not prolong a failure that is running.
+        self.grace.take_if(|grace| grace.is_healthy());
     }
 }
 
@@ -220,13 +301,23 @@ impl Drain {
             Succession::Queried { settled_at, .. } => settled_at,
         };
         self.succession = Succession::Queried { settled_at, query, queried_at: now };
+        self.unforwarded_until = None;
     }
 
     pub(super) fn record_health(&mut self, now: Instant, health: Health, out: &mut Vec<DrainEffect>) {
-        if let Tolerance::AfterFailure(grace) = &mut self.tolerance
-            && grace.record(now, health)
-        {
+        if self.grace.as_mut().is_some_and(|grace| grace.record(now, health)) {
             self.drop_refusals(out);
+        }
+        if self.has_time_limit() {
+            self.grace.take_if(|grace| grace.is_healthy());
+        }
+    }
+
+    /// Records the successor's report that its own check fails.
+    pub(super) fn record_failing_master(&mut self, now: Instant, report: Signal) {
+        let is_from_successor = self.query().is_some_and(|query| query.cookie == report.cookie);
+        if let Some(grace) = self.grace.as_mut().filter(|_| is_from_successor) {
+            grace.record_failing_master(now);
         }
     }
 
@@ -237,13 +328,22 @@ impl Drain {
     }
 
     /// Records the result of a count that began at `started`. Returns whether no connection is left, and none can follow.
-    pub(super) fn record_count(&mut self, started: Instant, mut count: ConnectionCount) -> bool {
+    pub(super) fn record_count(
+        &mut self,
+        now: Instant,
+        started: Instant,
+        mut count: ConnectionCount,
+    ) -> bool {
         if started < self.began {
             return false;
         }
 
-        // The link may still come back.
-        if self.grace().is_some_and(|grace| grace.is_running(started)) {
+        // The wait begins only now, because this node may have been paused, and may have queries yet to read.
+        if self.query().is_some() && !self.is_queried(now) && !self.has_time_limit() {
+            self.unforwarded_until.get_or_insert(now + RESUMPTION_WAIT);
+        }
+
+        if self.grace.is_some_and(|grace| grace.awaits_link(started)) {
             count.warnings.retain(|warning| !warning.concerns_routes());
         }
         self.count = Some(count);
@@ -266,18 +366,41 @@ impl Drain {
     }
 
     pub(super) fn kind(&self) -> DrainKind {
-        match self.tolerance {
-            Tolerance::Planned => DrainKind::Planned,
-            Tolerance::AfterFailure(_) => DrainKind::AfterFailure,
+        if self.has_time_limit() {
+            DrainKind::Commanded
+        } else if self.follows_failure {
+            DrainKind::AfterFailure
+        } else {
+            DrainKind::Preempted
         }
     }
 
-    fn grace(&self) -> Option<Grace> {
-        if let Tolerance::AfterFailure(grace) = self.tolerance { Some(grace) } else { None }
+    pub(super) fn follows_failure(&self) -> bool {
+        self.follows_failure
+    }
+
+    pub(super) fn has_time_limit(&self) -> bool {
+        matches!(self.term, Term::Limited { .. })
+    }
+
+    /// Returns when the drain or its time limit has begun. A command may be waiting for its end soon afterwards.
+    pub(super) fn awaited_since(&self) -> Instant {
+        match self.term {
+            Term::Leased { .. } => self.began,
+            Term::Limited { since } => since,
+        }
+    }
+
+    pub(super) fn depends_on_health(&self) -> bool {
+        self.grace.is_some()
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        self.grace_deadline().is_some()
     }
 
     fn grace_deadline(&self) -> Option<Instant> {
-        self.grace()?.deadline()
+        self.grace?.deadline()
     }
 
     fn connections(&self) -> Option<u64> {
@@ -305,18 +428,16 @@ impl Drain {
 
     /// Postpones `at` while the VIPs may still return after a failure.
     fn postpone_for_return(&self, at: Instant) -> Option<Instant> {
-        match self.tolerance {
-            Tolerance::Planned => Some(at),
-            Tolerance::AfterFailure(grace) => {
-                Some(at.max(grace.stayed_away_at(return_time(&self.settings))?))
-            }
+        match self.grace.filter(|_| self.follows_failure) {
+            Some(grace) => Some(at.max(grace.stayed_away_at(return_time(&self.settings))?)),
+            None => Some(at),
         }
     }
 
     /// Returns until when the successor's first query can be expected. `None` if it has arrived.
     pub(super) fn first_query_deadline(&self) -> Option<Instant> {
         match self.succession {
-            Succession::Awaited { until } => Some(until),
+            Succession::Awaited { until } => until,
             Succession::Advertised { settled_at } => Some(settled_at),
             Succession::Queried { .. } => None,
         }
@@ -333,7 +454,7 @@ impl Drain {
             Succession::Queried { queried_at, .. } => queried_at + QUERY_GAP <= now,
             Succession::Awaited { .. } | Succession::Advertised { .. } => false,
         };
-        self.kind() == DrainKind::AfterFailure && !have_queries_stopped
+        self.follows_failure && !have_queries_stopped
     }
 
     /// Whether the adverts of other nodes bear on a limit.
@@ -391,20 +512,18 @@ impl Drain {
     }
 
     /// Returns when the drain ends even if a successor forwards, as status output shows it.
-    pub(super) fn latest_end(&self) -> Instant {
-        let shutdown = self.shutdown.map(|shutdown| shutdown.until);
-        Instant::earliest(&[shutdown, self.grace_deadline()]).map_or(self.until, |at| at.min(self.until))
+    pub(super) fn latest_end(&self) -> Option<Instant> {
+        let time_limit = self.has_time_limit().then_some(self.until);
+        Instant::earliest(&[time_limit, self.shutdown.map(|shutdown| shutdown.until), self.grace_deadline()])
     }
 
     pub(super) fn status(&self) -> DrainStatus {
-        DrainStatus::Draining { until: self.latest_end(), connections: self.connections() }
-    }
-}
-
-impl Limit {
-    fn shorten_to(&mut self, at: Instant, end: End) {
-        if at < self.at {
-            *self = Self { at, end };
+        let end = self.latest_end();
+        DrainStatus::Draining {
+            until: end.unwrap_or(self.until),
+            has_limit: end.is_some(),
+            connections: self.connections(),
+            is_confirmed: self.query().is_some(),
         }
     }
 }
@@ -416,6 +535,7 @@ impl fmt::Display for End {
             Self::TimeUp => "the time is up",
             Self::NotRecovered => "this node has not recovered from its failure",
             Self::NoSuccessor => "no other node took over",
+            Self::NotForwarded => "no master forwards its segments",
             Self::ShutdownTimeUp => "the daemon is stopping, and can wait no longer",
             Self::ShutdownWithoutMaster => "the daemon is stopping, and no master is left",
             Self::Reconfigured => "the configuration has changed",

@@ -1,78 +1,103 @@
-//! The grace period in which a master that has lost its VIPs through a failure keeps its connections, because the failure
-//! may be a hiccup.
+//! Decides when a draining node has failed for so long that it resets its connections.
 
+use std::mem::discriminant;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-use super::timing::GRACE_PERIOD;
+use super::health::{Health, Symptom};
+use super::timing::{GRACE_PERIOD, LINK_TOLERANCE};
 
-/// Whether a node can serve its connections. A greater value is worse.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Health {
-    /// All links are up, and the latest run of each check has passed.
-    #[default]
-    Healthy,
-    /// A link is down, a check fails or the source address is missing, which may end at any moment.
-    Failing,
-    /// The failure is deliberate or certain, like that of a tracked file or process.
-    Lost,
-}
-
-/// The health of a draining node that has failed. Each further failure gets its own grace period.
+/// The health of a draining node over time. Each failure is tolerated for its own grace period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Grace {
-    until: Instant,
     health: Health,
-    /// When `health` last changed.
+    /// When the node last became healthy, failing or lost.
     since: Instant,
+    /// When its latest failure has begun, or has made it leave MASTER.
+    failed_at: Option<Instant>,
+    /// A failure that is older than the drain is tolerated until this time.
+    earliest_end: Instant,
+    /// Whether that also holds for a certain failure.
+    is_resumed: bool,
+    /// When the master has last reported that its own check fails.
+    master_failed_at: Option<Instant>,
 }
 
 impl Grace {
-    pub(super) fn begin(now: Instant, health: Health) -> Self {
-        Self { until: now + GRACE_PERIOD, health, since: now }
+    /// For a healthy node that another one has preempted.
+    pub(super) fn healthy(now: Instant) -> Self {
+        Self {
+            health: Health::Healthy,
+            since: now,
+            failed_at: None,
+            earliest_end: now + GRACE_PERIOD,
+            is_resumed: false,
+            master_failed_at: None,
+        }
     }
 
-    /// For a drain that a previous VRRP process has begun after a failure. Until the tracked objects have
-    /// reported, any of them may seem to have failed.
+    /// For a node that has left MASTER because of a failure or a stall, which may be over.
+    pub(super) fn after_failure(now: Instant, health: Health) -> Self {
+        Self { health, failed_at: Some(now), ..Self::healthy(now) }
+    }
+
+    /// For a drain that a previous VRRP process has begun. Until the tracked objects have reported, any of them may
+    /// seem to have failed.
     pub(super) fn resume(now: Instant) -> Self {
-        Self { until: now, health: Health::Healthy, since: now }
+        Self { is_resumed: true, ..Self::healthy(now) }
     }
 
     /// Returns whether the node has recovered, or has failed again.
     pub(super) fn record(&mut self, now: Instant, health: Health) -> bool {
-        if health == self.health {
-            return false;
-        }
-
-        // A certain failure ends a running grace period. Otherwise it gets one like any other, because the tracked
-        // objects of a resumed drain may not have reported yet.
         let was_healthy = self.is_healthy();
-        if health == Health::Lost && self.is_running(now) {
-            self.until = now;
-        } else if was_healthy {
-            self.until = now + GRACE_PERIOD;
+        if discriminant(&health) != discriminant(&self.health) {
+            self.since = now;
         }
         self.health = health;
-        self.since = now;
+
+        if was_healthy && !self.is_healthy() {
+            self.failed_at = Some(now);
+        }
         was_healthy != self.is_healthy()
+    }
+
+    pub(super) fn record_failing_master(&mut self, now: Instant) {
+        self.master_failed_at = Some(now);
     }
 
     pub(super) fn is_healthy(&self) -> bool {
         self.health == Health::Healthy
     }
 
-    pub(super) fn is_running(&self, now: Instant) -> bool {
-        now < self.until
+    /// Whether a failure is so recent that a link and its routes may still come back.
+    pub(super) fn awaits_link(&self, now: Instant) -> bool {
+        self.failed_at.is_some_and(|at| now < at + LINK_TOLERANCE)
     }
 
     /// Returns when the connections are reset, unless the node recovers.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        (!self.is_healthy()).then_some(self.until)
+        let (symptom, since) = match self.health {
+            Health::Healthy => return None,
+            Health::Lost if self.is_resumed => return Some(self.since.max(self.earliest_end)),
+            Health::Lost => return Some(self.since),
+            Health::Failing(symptom, since) => (symptom, since),
+        };
+
+        let mut deadline = symptom.tolerated_until(since).max(self.earliest_end);
+        // The cause is then probably a backend of both nodes, so the clients would gain nothing from a reset. This
+        // node's check may notice the recovery a little later than the master's.
+        if symptom == Symptom::FailingCheck
+            && let Some(at) = self.master_failed_at
+        {
+            deadline = deadline.max(at + GRACE_PERIOD);
+        }
+        Some(deadline)
     }
 
     /// Returns from when the VIPs have stayed away from a healthy node, which needs `return_time` to preempt.
     pub(super) fn stayed_away_at(&self, return_time: Duration) -> Option<Instant> {
-        self.is_healthy().then(|| self.until.max(self.since + return_time))
+        let after_failure = self.failed_at.map_or(Instant::ZERO, |at| at + GRACE_PERIOD);
+        self.is_healthy().then(|| after_failure.max(self.since + return_time))
     }
 }

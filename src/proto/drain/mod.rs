@@ -6,16 +6,18 @@
 //!
 //! A master forwards to one node only, so a move to a third node breaks the connections of the first.
 //!
-//! A failure may be a hiccup. A failed node therefore drains too, and its successor forwards to a master that has only
-//! just fallen silent. Both end about 3 s after the failure, unless that node has recovered.
+//! Only a node that a command has made leave has a time limit. Any other drains for as long as it is healthy, and the
+//! kernel state of both nodes is a lease that they renew. A failure may be a hiccup, so a failed node drains too, and its
+//! successor forwards to a master that has only just fallen silent. Both give up after some seconds.
 //!
 //! An upgrade or a crash replaces the VRRP process. The kernel keeps the rules meanwhile, and the new process resumes.
 //!
 //! | Question | Module |
 //! |--|--|
 //! | Does a node that leaves MASTER drain, or reset its connections? | `departure` |
-//! | What ends a drain, and are the connections reset then? | `drain`, `old_master`, `grace` |
-//! | When does a master forward, drop or refuse the segments of unknown connections? | `new_master` |
+//! | What ends a drain, and are the connections reset then? | `drain`, `old_master` |
+//! | For how long is a failure tolerated? | `health`, `grace` |
+//! | When does a master forward, drop or refuse the segments of unknown connections? | `new_master`, `forwarding`, `lapse` |
 //! | When does `notify_drain` run? | `notice` |
 //! | How long does each step take? | `timing` |
 //!
@@ -30,6 +32,8 @@ mod drain;
 mod endpoint;
 mod forwarding;
 mod grace;
+mod health;
+mod lapse;
 mod mac_table;
 mod new_master;
 mod notice;
@@ -46,12 +50,15 @@ mod timing;
 mod warning;
 mod withholding;
 
-pub use action::{ConnectionCount, CountTarget, DrainAction, DrainEvent, KernelSupport, RequestId};
+pub use action::{
+    ConnectionCount, CountTarget, DrainAction, DrainEvent, ForwardRules, ForwardStart, KernelSupport,
+    RequestId,
+};
 pub(crate) use action::{DrainEffect, InstanceEffect};
 pub(crate) use coordinator::DrainCoordinator;
 pub(crate) use departure::{Departure, GroupCondition, may_follow_failure};
 pub(crate) use endpoint::Endpoint;
-pub(crate) use grace::Health;
+pub(crate) use health::{Health, Symptom};
 pub use mac_table::AdvertSender;
 pub(crate) use mac_table::HeardAdvert;
 pub use probes::ProbeReport;
@@ -60,5 +67,5 @@ pub(crate) use signal::InstanceTag;
 pub use signal::{Cookie, OutgoingSignal, Signal, SignalKind};
 pub use status::{DrainKind, DrainProgress, DrainStatus, NoticeProgress, SavedDrain};
 pub use target::DrainTarget;
-pub use timing::GRACE_PERIOD;
+pub use timing::{CHECK_TOLERANCE, GRACE_PERIOD, SILENCE_TIMEOUT};
 pub use warning::DrainWarning;

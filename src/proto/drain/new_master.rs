@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-use super::action::{DrainAction, DrainEffect, InstanceEffect, RequestId};
+use super::action::{DrainAction, DrainEffect, ForwardStart, InstanceEffect, RequestId};
 use super::context::NodeContext;
 use super::forwarding::{Destination, Forwarding, Origin};
+use super::health::Health;
+use super::lapse::Lapse;
 use super::rivals::RivalEvidence;
 use super::settings::DrainSettings;
 use super::signal::{Cookie, Signal, SignalKind};
@@ -26,6 +28,8 @@ pub(super) struct NewMaster {
     /// the end of the forwarding.
     awaited_end: Option<Cookie>,
     inquiry: Option<Inquiry>,
+    /// It can outlast a withholding, but ends with the next forwarding, and when the instance leaves MASTER.
+    lapse: Option<Lapse>,
     rivals: RivalEvidence,
 }
 
@@ -49,17 +53,16 @@ struct Inquiry {
 
 /// What can change the phase of a [`NewMaster`].
 pub(super) enum Input {
-    /// The instance has become MASTER after this router. `was_draining` is set if it was still draining itself.
+    /// The instance has become MASTER after this router.
     TookOver {
         settings: DrainSettings,
         predecessor: Predecessor,
-        was_draining: bool,
+        start: ForwardStart,
     },
-    /// A previous VRRP process was forwarding to this node until this time.
+    /// A previous VRRP process was forwarding to this node.
     Resumed {
         settings: DrainSettings,
         to: Destination,
-        until: Instant,
     },
     /// Clients may have connected to another master. This node's adverts have been lost from `unheard_since` on.
     RivalSuspected {
@@ -95,13 +98,15 @@ impl NewMaster {
         node: &mut NodeContext,
         out: &mut Vec<DrainEffect>,
     ) {
+        self.advance_lapse(now, &input, out);
+
         self.phase = match (std::mem::take(&mut self.phase), input) {
             // Any new rules replace the earlier ones.
-            (phase, Input::TookOver { settings, predecessor, was_draining }) => {
-                self.take_over(now, settings, predecessor, was_draining, node, out).unwrap_or(phase)
+            (phase, Input::TookOver { settings, predecessor, start }) => {
+                self.take_over(now, settings, predecessor, start, node, out).unwrap_or(phase)
             }
-            (_, Input::Resumed { settings, to, until }) => {
-                self.forward(now, settings, to, Origin::Resumed { until }, node, out)
+            (_, Input::Resumed { settings, to }) => {
+                self.forward(now, settings, to, Origin::Start(ForwardStart::Resumed), node, out)
             }
             (Phase::Withholding(earlier), Input::RivalDefeated { settings, address }) => {
                 self.succeed_rival(now, settings, address, earlier.unheard_since(), node, out)
@@ -145,9 +150,13 @@ impl NewMaster {
             }
             (phase @ Phase::Withholding(_), _) => phase,
 
-            // The predecessor may be MASTER again, as the rival or as this node's successor. It does not answer then.
-            (Phase::Forwarding(mut forwarding), Input::RivalSuspected { .. } | Input::BeganDraining) => {
-                forwarding.renew(now);
+            (Phase::Forwarding(mut forwarding), Input::RivalSuspected { .. }) => {
+                forwarding.restart(now, node.new_request(), out);
+                Phase::Forwarding(forwarding)
+            }
+            // The predecessor may be this node's successor. It does not answer while it is MASTER.
+            (Phase::Forwarding(mut forwarding), Input::BeganDraining) => {
+                forwarding.restart_timeout(now);
                 Phase::Forwarding(forwarding)
             }
             (Phase::Forwarding(mut forwarding), Input::Advert(sender)) => {
@@ -158,7 +167,7 @@ impl NewMaster {
                 if request == forwarding.request() =>
             {
                 forwarding.record_rules(now, needs_confirmation);
-                forwarding.query_if_due(now, node.has_egress_hook(), out);
+                forwarding.run_timers(now, node.has_egress_hook(), out);
                 Phase::Forwarding(forwarding)
             }
             (Phase::Forwarding(forwarding), Input::RulesFailed(request))
@@ -171,18 +180,36 @@ impl NewMaster {
                 forwarding.end(why, out);
                 Phase::Idle
             }
-            (Phase::Forwarding(mut forwarding), Input::Timer) => match forwarding.expiry(now) {
-                Some(why) => {
-                    forwarding.end(why, out);
-                    Phase::Idle
-                }
-                None => {
-                    forwarding.query_if_due(now, node.has_egress_hook(), out);
-                    Phase::Forwarding(forwarding)
-                }
-            },
+            (Phase::Forwarding(forwarding), Input::Timer) if forwarding.has_timed_out(now) => {
+                let settings = forwarding.settings().clone();
+                self.lapse = forwarding.give_up(now, out).map(|to| Lapse::begin(now, settings, to));
+                Phase::Idle
+            }
+            (Phase::Forwarding(mut forwarding), Input::Timer) => {
+                forwarding.run_timers(now, node.has_egress_hook(), out);
+                Phase::Forwarding(forwarding)
+            }
             (phase @ Phase::Forwarding(_), _) => phase,
         };
+    }
+
+    fn advance_lapse(&mut self, now: Instant, input: &Input, out: &mut Vec<DrainEffect>) {
+        let Some(lapse) = &mut self.lapse else { return };
+        if lapse.has_expired(now) || matches!(input, Input::BeganDraining | Input::Stop(_)) {
+            self.lapse = None;
+        } else if let Input::Timer = input {
+            lapse.inquire_if_due(now, out);
+        }
+    }
+
+    pub(super) fn record_health(&mut self, health: Health) {
+        if let Phase::Forwarding(forwarding) = &mut self.phase {
+            forwarding.set_failing_check(health.has_failing_check());
+        }
+    }
+
+    pub(super) fn has_failing_check(&self) -> bool {
+        self.forwarding().is_some_and(Forwarding::has_failing_check)
     }
 
     /// Returns `None` if the predecessor is given up as dead. Even a kernel without the rules begins to forward, so that
@@ -192,7 +219,7 @@ impl NewMaster {
         now: Instant,
         settings: DrainSettings,
         predecessor: Predecessor,
-        was_draining: bool,
+        start: ForwardStart,
         node: &mut NodeContext,
         out: &mut Vec<DrainEffect>,
     ) -> Option<Phase> {
@@ -221,7 +248,7 @@ impl NewMaster {
                 Destination::new(mac, address)
             }
         };
-        Some(self.forward(now, settings, to, Origin::Takeover { was_draining }, node, out))
+        Some(self.forward(now, settings, to, Origin::Start(start), node, out))
     }
 
     /// Forwards to the rival at `address`, or withholds the segments until its MAC address is known.
@@ -271,6 +298,7 @@ impl NewMaster {
     ) -> Phase {
         let forwarding = Forwarding::begin(now, settings, node.new_request(), to, origin, out);
         self.awaited_end = Some(forwarding.cookie());
+        self.lapse = None;
         Phase::Forwarding(Box::new(forwarding))
     }
 
@@ -307,6 +335,12 @@ impl NewMaster {
             return;
         }
 
+        if let Some(lapse) = self.lapse.take_if(|lapse| lapse.is_ended_by(answer)) {
+            let origin = Origin::Start(ForwardStart::Takeover);
+            self.phase = self.forward(now, lapse.settings().clone(), lapse.destination(), origin, node, out);
+            return;
+        }
+
         let is_awaited = self.is_awaited(answer);
         match &mut self.phase {
             Phase::Forwarding(forwarding) if is_awaited => forwarding.record_answer(now, answer, out),
@@ -316,11 +350,21 @@ impl NewMaster {
 
         if is_awaited && answer.kind == SignalKind::NotDraining {
             self.awaited_end = None;
+            self.lapse = None;
             if self.forwarding().is_some() {
                 self.handle(now, Input::Stop("the previous master is not draining"), node, out);
             }
             // A network that learns addresses from IP packets has last seen the VIPs at the predecessor.
             out.push(DrainEffect::Instance(id, InstanceEffect::Announce));
+        }
+    }
+
+    /// Handles the answer of a node that is MASTER, and has not received this node's adverts.
+    pub(super) fn record_missing_advert(&mut self, now: Instant, answer: Signal) {
+        if self.is_awaited(answer)
+            && let Phase::Forwarding(forwarding) = &mut self.phase
+        {
+            forwarding.record_other_master(now);
         }
     }
 
@@ -360,11 +404,12 @@ impl NewMaster {
 
     /// Returns when [`Input::Timer`] is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        match &self.phase {
+        let of_phase = match &self.phase {
             Phase::Idle => None,
             Phase::Withholding(withholding) => Some(withholding.until()),
             Phase::Forwarding(forwarding) => Some(forwarding.deadline()),
-        }
+        };
+        Instant::earliest(&[of_phase, self.lapse.as_ref().map(Lapse::deadline)])
     }
 }
 

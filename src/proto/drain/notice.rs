@@ -90,7 +90,7 @@ impl Notice {
 
     fn await_probe(&mut self, now: Instant, drain: &Drain, probes: &ProbeTable) {
         let until_undo = probes.verification_time(&self.probed) + UNDO_TIME;
-        let remaining = drain.latest_end().since(now);
+        let remaining = drain.latest_end().unwrap_or(Instant::MAX).since(now);
         let until_closing = remaining - CLOSING_TIME.min(remaining / 2);
         self.phase = Phase::AwaitingProbe { until: now + until_undo.min(until_closing) };
     }

@@ -8,10 +8,9 @@ use vrrpd_model::units::Instant;
 use super::action::{ConnectionCount, DrainEffect, RequestId};
 use super::context::NodeContext;
 use super::drain::{Drain, End};
-use super::grace::Health;
+use super::health::Health;
 use super::settings::DrainSettings;
 use super::signal::Signal;
-use super::status::DrainKind;
 use super::warning::DrainWarning;
 
 /// What one instance does for the connections that it accepted as MASTER.
@@ -58,6 +57,10 @@ pub(super) enum Input {
         count: ConnectionCount,
     },
     Health(Health),
+    /// The successor has reported that its own check fails.
+    CheckFailing(Signal),
+    /// A command takes this node out of service, and leaves its connections this much time.
+    Command(Duration),
     /// The daemon is stopping, and waits until this time at most.
     Shutdown(Instant),
     /// The shutdown must not wait at all.
@@ -133,6 +136,14 @@ impl OldMaster {
                 drain.record_health(now, health, out);
                 Step::Continue
             }
+            (Phase::Draining(drain), Input::CheckFailing(report)) => {
+                drain.record_failing_master(now, report);
+                Step::Continue
+            }
+            (Phase::Draining(drain), Input::Command(time)) => {
+                drain.start_limit(now, time, out);
+                Step::Continue
+            }
             (Phase::Draining(drain), Input::Shutdown(until)) => {
                 drain.record_shutdown(now, until);
                 Step::Continue
@@ -146,13 +157,19 @@ impl OldMaster {
                 self.review(now, node)
             }
             (Phase::Draining(drain), Input::Counted { started, count }) => {
-                let is_complete = drain.record_count(started, count);
+                let is_complete = drain.record_count(now, started, count);
                 match self.review(now, node) {
                     Step::Continue if is_complete => Step::End(End::NoConnectionLeft),
                     step => step,
                 }
             }
-            (Phase::Draining(drain), Input::Timer) if drain.limit().at <= now => Step::End(drain.limit().end),
+            (Phase::Draining(drain), Input::Timer) => match drain.limit() {
+                Some(limit) if limit.at <= now => Step::End(limit.end),
+                Some(_) | None => {
+                    drain.renew_if_due(now, out);
+                    Step::Continue
+                }
+            },
             (Phase::Draining(_), Input::Reconfigured) => Step::End(End::Reconfigured),
             (Phase::Draining(_), Input::SuccessorLacksKeyword) => {
                 Step::GiveUp(DrainWarning::SuccessorLacksKeyword)
@@ -163,9 +180,7 @@ impl OldMaster {
             (Phase::Draining(drain), Input::NotKept(request)) if drain.request() == request => {
                 Step::GiveUp(DrainWarning::Rejected)
             }
-            (Phase::Draining(_), Input::Timer | Input::CannotForward(_) | Input::NotKept(_)) => {
-                Step::Continue
-            }
+            (Phase::Draining(_), Input::CannotForward(_) | Input::NotKept(_)) => Step::Continue,
         };
 
         match step {
@@ -213,7 +228,7 @@ impl OldMaster {
         // In a planned move, the connections are left as they would be without the keyword. Without a query, however,
         // the network may have dropped a client's last acknowledgement, for which it would otherwise have got a reset.
         let resets = drain.settings().has_reset_connections()
-            || drain.kind() == DrainKind::AfterFailure
+            || drain.follows_failure()
             || warning == DrainWarning::Unconfirmed;
         Some(Ended { drain, resets })
     }
@@ -247,7 +262,7 @@ impl OldMaster {
     pub(super) fn deadline(&self) -> Option<Instant> {
         let of_phase = match &self.phase {
             Phase::Idle => None,
-            Phase::Draining(drain) => Some(drain.limit().at),
+            Phase::Draining(drain) => drain.deadline(),
             Phase::GivenUp { until } => Some(*until),
         };
         Instant::earliest(&[of_phase, self.warning.map(|shown| shown.until)])

@@ -1,22 +1,24 @@
 //! Everything that `drain_connections` knows about one instance.
 
+use std::time::Duration;
+
 use tracing::info;
 use vrrpd_model::units::Instant;
 
-use super::action::{DrainAction, DrainEffect, InstanceEffect};
+use super::action::{DrainAction, DrainEffect, ForwardStart, InstanceEffect};
 use super::context::NodeContext;
 use super::departure::{Departure, DrainStart};
 use super::drain::{Drain, RESET_MARGIN};
 use super::endpoint::Endpoint;
-use super::grace::Health;
+use super::health::Health;
 use super::new_master::{self, NewMaster};
 use super::notice::Notice;
 use super::old_master::{self, OldMaster};
 use super::settings::DrainSettings;
 use super::signal::{Signal, SignalKind};
-use super::status::{DrainKind, DrainProgress, DrainStatus, NoticeProgress};
+use super::status::{DrainProgress, DrainStatus, NoticeProgress};
 use super::suspected_hiccup::{SuspectedHiccup, Verdict};
-use super::timing::{FORWARDING_MARGIN, GRACE_PERIOD};
+use super::timing::FORWARDING_MARGIN;
 use super::warning::DrainWarning;
 use crate::vrrp::{InstanceId, Predecessor};
 
@@ -33,6 +35,8 @@ pub(super) struct DrainRecord {
     notice: Option<Notice>,
     /// The failure that has made the instance leave MASTER, while it may be a hiccup.
     failure: Option<SuspectedHiccup>,
+    /// Whether a reload has lowered the priority of this master, so that its preemption counts as a command.
+    is_demoted: bool,
     /// What the host has last been told to store for the next VRRP process.
     saved: Option<DrainProgress>,
 }
@@ -46,6 +50,7 @@ impl DrainRecord {
             new_master: NewMaster::default(),
             notice: None,
             failure: None,
+            is_demoted: false,
             saved: None,
         }
     }
@@ -73,7 +78,12 @@ impl DrainRecord {
         self.save_progress(&mut after_vips);
 
         if let Some(predecessor) = predecessor {
-            let input = new_master::Input::TookOver { settings, predecessor, was_draining: drain.is_some() };
+            let start = match &drain {
+                Some(drain) if drain.follows_failure() => ForwardStart::Return,
+                Some(_) => ForwardStart::TakeoverInDrain,
+                None => ForwardStart::Takeover,
+            };
+            let input = new_master::Input::TookOver { settings, predecessor, start };
             self.new_master.handle(now, input, node, out);
         } else if drain.is_some_and(|drain| drain.may_have_interim_master(now)) {
             // The adverts of an interim master may be missing, as when a link has only just come up.
@@ -94,21 +104,26 @@ impl DrainRecord {
         node: &mut NodeContext,
         out: &mut Vec<DrainEffect>,
     ) -> Vec<DrainEffect> {
-        let until = (now + settings.time()).min(node.stop_deadline.unwrap_or(Instant::MAX));
-        let has_time = now + RESET_MARGIN < until;
+        let is_demoted = std::mem::take(&mut self.is_demoted);
+        let limit = (now + settings.time()).min(node.stop_deadline.unwrap_or(Instant::MAX));
         let start = match departure {
+            Departure::Reset => None,
+            Departure::Drain(_) if limit <= now + RESET_MARGIN => None,
             Departure::Drain(DrainStart::Failed { .. }) if !node.is_supported() => None,
-            Departure::Drain(start) if has_time => Some(start),
-            Departure::Drain(_) | Departure::Reset => None,
+            Departure::Drain(DrainStart::Preempted(successor)) if is_demoted => {
+                Some(DrainStart::Commanded(successor))
+            }
+            Departure::Drain(start) => Some(start),
         };
         let Some(start) = start else { return self.reset(now, &settings, node, out) };
 
         if !node.is_supported() {
-            self.old_master.warn(&settings, DrainWarning::Unavailable, until);
+            self.old_master.warn(&settings, DrainWarning::Unavailable, limit);
             return Vec::new();
         }
 
-        log_drain(&settings, start, until.since(now).as_secs_f64());
+        let until = if let DrainStart::Commanded(_) = start { limit } else { now + settings.lease() };
+        log_drain(&settings, start, limit.since(now));
         self.new_master.handle(now, new_master::Input::BeganDraining, node, out);
         let drain = Drain::begin(now, settings, node.new_request(), until, start, out);
         let notice = Notice::new(&drain, probed);
@@ -138,17 +153,56 @@ impl DrainRecord {
     pub(super) fn add_drain(
         &mut self,
         now: Instant,
-        mut drain: Drain,
+        drain: Drain,
         notice: Option<Notice>,
-        node: &NodeContext,
+        node: &mut NodeContext,
         out: &mut Vec<DrainEffect>,
     ) {
-        if let Some(until) = node.stop_deadline {
-            drain.record_shutdown(now, until);
-        }
         self.old_master.begin(drain);
         self.notice = notice;
+        if let Some(until) = node.stop_deadline {
+            self.begin_stop(now, until, node, out);
+        }
         self.save_progress(out);
+    }
+
+    /// Limits a drain to its own time, and to that for which the shutdown waits.
+    pub(super) fn begin_stop(
+        &mut self,
+        now: Instant,
+        until: Instant,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) {
+        let Some(time) = self.drain().map(|drain| drain.settings().time()) else { return };
+        self.start_limit(now, time, node, out);
+        self.advance_old_master(now, old_master::Input::Shutdown(until), node, out);
+    }
+
+    /// Gives a drain without a time limit one, and runs `notify_drain` again so that the service can close its
+    /// connections. Returns whether there was such a drain.
+    pub(super) fn start_limit(
+        &mut self,
+        now: Instant,
+        time: Duration,
+        node: &mut NodeContext,
+        out: &mut Vec<DrainEffect>,
+    ) -> bool {
+        let Some(drain) = self.old_master.drain().filter(|drain| !drain.has_time_limit()) else {
+            return false;
+        };
+        if self.notice.is_none() {
+            self.notice = Some(Notice::new(drain, Vec::new()));
+            out.push(DrainEffect::Instance(self.id, InstanceEffect::RearmGroupScript));
+        }
+
+        self.advance_old_master(now, old_master::Input::Command(time), node, out);
+        self.save_progress(out);
+        true
+    }
+
+    pub(super) fn record_demotion(&mut self) {
+        self.is_demoted = true;
     }
 
     /// Ends the drain and the forwarding, because the instance no longer has the keyword.
@@ -198,6 +252,7 @@ impl DrainRecord {
         out: &mut Vec<DrainEffect>,
     ) {
         self.advance_old_master(now, old_master::Input::Health(health), node, out);
+        self.new_master.record_health(health);
 
         match self.failure.take().map(|failure| failure.judge(now, health)) {
             Some(Verdict::Open(failure)) => self.failure = Some(failure),
@@ -232,7 +287,12 @@ impl DrainRecord {
                 self.advance_old_master(now, old_master::Input::CannotForward(signal), node, out);
                 None
             }
+            SignalKind::CheckFailing => {
+                self.advance_old_master(now, old_master::Input::CheckFailing(signal), node, out);
+                None
+            }
             SignalKind::AdvertMissing => {
+                self.new_master.record_missing_advert(now, signal);
                 let is_unqueried = self.drain().is_some_and(|drain| !drain.is_queried(now));
                 if is_unqueried && self.new_master.is_awaited(signal) {
                     out.push(DrainEffect::Instance(self.id, InstanceEffect::RepeatPartingAdvert));
@@ -318,7 +378,16 @@ impl DrainRecord {
 
     /// Whether [`Self::record_health`] has any effect.
     pub(super) fn depends_on_health(&self) -> bool {
-        self.failure.is_some() || self.drain().is_some_and(|drain| drain.kind() == DrainKind::AfterFailure)
+        self.failure.is_some()
+            || self.drain().is_some_and(Drain::depends_on_health)
+            || self.new_master.forwarding().is_some()
+    }
+
+    /// Whether it has an effect even if the instance is healthy.
+    pub(super) fn awaits_recovery(&self) -> bool {
+        self.failure.is_some()
+            || self.drain().is_some_and(Drain::is_failing)
+            || self.new_master.has_failing_check()
     }
 
     pub(super) fn awaits_probe(&self) -> bool {
@@ -350,12 +419,17 @@ impl DrainRecord {
     }
 }
 
-fn log_drain(settings: &DrainSettings, start: DrainStart, seconds: f64) {
+fn log_drain(settings: &DrainSettings, start: DrainStart, limit: Duration) {
     let name = settings.name();
-    if let DrainStart::Failed { health: Health::Failing, .. } = start {
-        let grace = GRACE_PERIOD.as_secs();
-        info!(instance = %name, "keeping the TCP connections for {grace} s, in case this failure is a hiccup");
-    } else {
-        info!(instance = %name, "draining TCP connections for at most {} s", seconds.round());
+    match start {
+        DrainStart::Commanded(_) => {
+            info!(instance = %name, "draining TCP connections for at most {} s", limit.as_secs_f64().round());
+        }
+        DrainStart::Failed { health: Health::Failing(..), .. } => {
+            info!(instance = %name, "keeping the TCP connections, in case this failure is a hiccup");
+        }
+        DrainStart::Preempted(_) | DrainStart::Failed { .. } => {
+            info!(instance = %name, "draining TCP connections until they close");
+        }
     }
 }

@@ -8,6 +8,7 @@ use vrrpd_model::units::{AdvertInterval, master_down};
 use super::action::{DrainAction, DrainEffect};
 use super::endpoint::Endpoint;
 use super::target::DrainTarget;
+use super::timing::MIN_LEASE;
 use crate::vrrp::{Election, InstanceId};
 
 /// The settings of an instance at the time of a move. A reload does not change a drain that has begun.
@@ -72,6 +73,11 @@ impl DrainSettings {
     /// Returns the argument of `drain_connections`.
     pub(super) fn time(&self) -> Duration {
         self.time
+    }
+
+    /// Returns for how long the kernel keeps a drain or a forwarding that has no time limit, unless it is renewed.
+    pub(super) fn lease(&self) -> Duration {
+        self.time.max(MIN_LEASE)
     }
 
     pub(super) fn has_reset_connections(&self) -> bool {

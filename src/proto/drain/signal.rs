@@ -99,6 +99,8 @@ pub enum SignalKind {
     Inquiry,
     /// A master's answer to a query: it forwards nothing to the sender, because it has received no advert of that node.
     AdvertMissing,
+    /// Accompanies each query of a master whose own check fails. 2.0.0 ignores it.
+    CheckFailing,
 }
 
 /// A signal with its destination.
@@ -111,7 +113,7 @@ pub struct OutgoingSignal {
 
 impl SignalKind {
     /// The kinds in the order of their numbers. A signal with a later number is ignored.
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Query { has_egress_hook: true },
         Self::Query { has_egress_hook: false },
         Self::CannotForward,
@@ -122,6 +124,7 @@ impl SignalKind {
         Self::AddressReply,
         Self::Inquiry,
         Self::AdvertMissing,
+        Self::CheckFailing,
     ];
 
     fn number(self) -> u8 {
@@ -136,6 +139,7 @@ impl SignalKind {
             Self::AddressReply => 7,
             Self::Inquiry => 8,
             Self::AdvertMissing => 9,
+            Self::CheckFailing => 10,
         }
     }
 }

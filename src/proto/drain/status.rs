@@ -11,12 +11,17 @@ pub enum DrainStatus {
     /// This node was MASTER, and still serves its connections.
     Draining {
         until: Instant,
+        /// If this is not set, `until` is only the end of a lease.
+        has_limit: bool,
         /// `None` until the connections have been counted.
         connections: Option<u64>,
+        /// Whether a query of the successor has arrived.
+        is_confirmed: bool,
     },
     /// This node is MASTER, and forwards the segments of its predecessor's connections.
     Forwarding {
         until: Instant,
+        has_limit: bool,
         /// `None` after a restart of the VRRP process.
         predecessor: Option<IpAddr>,
     },
@@ -41,8 +46,10 @@ pub struct DrainProgress {
 /// Why a node drains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DrainKind {
-    /// A switchover or a stop has moved the VIPs, or another node has preempted a healthy one.
-    Planned,
+    /// A switchover, maintenance, a stop or a lower priority in a reload has given the drain a time limit.
+    Commanded,
+    /// Another node has preempted a healthy one, or has taken over in an automatic switchover.
+    Preempted,
     /// The node has failed or was stalled.
     AfterFailure,
 }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::units::Instant;
 
-use super::grace::Health;
+use super::health::Health;
 use super::timing::GRACE_PERIOD;
 use crate::vrrp::{Hiccup, HiccupCause};
 
@@ -33,7 +33,7 @@ impl SuspectedHiccup {
         }
         match health {
             Health::Healthy => Verdict::Hiccup(Hiccup::new(self.since, now.since(self.since), self.cause)),
-            Health::Failing => Verdict::Open(self),
+            Health::Failing(..) => Verdict::Open(self),
             Health::Lost => Verdict::Outage,
         }
     }

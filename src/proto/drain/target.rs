@@ -14,16 +14,28 @@ pub struct DrainTarget {
     interface: IfIndex,
     interface_name: IfName,
     mac: MacAddr,
+    /// The MAC address of the instance's VMAC interface.
+    virtual_mac: Option<MacAddr>,
 }
 
 impl DrainTarget {
-    /// Returns `None` if segments cannot be forwarded by MAC address on `link`, or if `link` is in a VRF, to which `lo`
-    /// does not belong.
-    pub fn new(scope: DrainScope, link: &Link) -> Option<Self> {
-        if link.noarp || link.vrf.is_some() {
+    /// Whether segments can be forwarded by MAC address on `link`, and `link` is in no VRF, to which `lo` would not belong.
+    pub fn is_possible_on(link: &Link) -> bool {
+        link.mac.is_some() && !link.noarp && link.vrf.is_none()
+    }
+
+    /// Returns `None` unless [`Self::is_possible_on`] holds.
+    pub fn new(scope: DrainScope, link: &Link, virtual_mac: Option<MacAddr>) -> Option<Self> {
+        if !Self::is_possible_on(link) {
             return None;
         }
-        Some(Self { scope, interface: link.index, interface_name: link.name.clone(), mac: link.mac? })
+        Some(Self {
+            scope,
+            interface: link.index,
+            interface_name: link.name.clone(),
+            mac: link.mac?,
+            virtual_mac,
+        })
     }
 
     pub fn vips(&self) -> &[IpAddr] {
@@ -52,5 +64,10 @@ impl DrainTarget {
     /// Returns the MAC address of [`Self::interface`].
     pub fn mac(&self) -> MacAddr {
         self.mac
+    }
+
+    /// Whether clients may send their frames for this node to `mac`.
+    pub fn receives_for(&self, mac: MacAddr) -> bool {
+        mac == self.mac || Some(mac) == self.virtual_mac
     }
 }

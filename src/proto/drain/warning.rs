@@ -95,14 +95,14 @@ impl fmt::Display for DrainWarning {
                  br_netfilter cannot be drained"
             ),
             Self::Unconfirmed => f.write_str(
-                "no query of the new master arrives: the network drops packets with foreign source addresses, as IP \
-                 source guard does, or that node lacks `drain_connections`, or runs keepalived; \
-                 run vrrpd with the keyword on all nodes and turn off source guard on their ports, or remove \
-                 the keyword",
+                "no query of the new master arrives: the network drops IP protocol 253, or packets with foreign source \
+                 addresses, as IP source guard does, or that node lacks `drain_connections`, or runs keepalived; \
+                 run vrrpd with the keyword on all nodes, let their ports pass that protocol and turn off source guard \
+                 on them, or remove the keyword",
             ),
             Self::NoLongerForwarded => f.write_str(
                 "TCP connections to this node may break, because the new master has stopped confirming that it \
-                 forwards them; its log has the reason, such as a shorter time in its `drain_connections`",
+                 forwards them; its log has the reason, unless the VIPs have moved on to a third node",
             ),
         }
     }

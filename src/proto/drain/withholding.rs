@@ -9,7 +9,7 @@ use vrrpd_model::units::Instant;
 
 use super::action::{DrainAction, DrainEffect, RequestId};
 use super::settings::DrainSettings;
-use super::timing::ANSWER_TIMEOUT;
+use super::timing::{ANSWER_TIMEOUT, SILENCE_TIMEOUT};
 
 /// The period in which one instance withholds the segments of unknown connections.
 #[derive(Debug)]
@@ -33,7 +33,8 @@ impl Withholding {
         unheard_since: Option<Instant>,
         out: &mut Vec<DrainEffect>,
     ) -> Self {
-        let until = now + ANSWER_TIMEOUT;
+        let end_of_hiccup = unheard_since.map_or(now, |since| since + SILENCE_TIMEOUT);
+        let until = end_of_hiccup.max(now + ANSWER_TIMEOUT);
         out.push(settings.action(DrainAction::Withhold {
             request,
             target: settings.target().clone(),

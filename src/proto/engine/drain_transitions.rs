@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{DrainScope, OwnInterface, OwnKind};
-use vrrpd_model::units::{IfIndex, Instant, WirePriority};
+use vrrpd_model::units::{IfIndex, Instant, MacAddr, WirePriority};
 
 use super::environment::Environment;
 use super::group::SyncGroups;
@@ -78,6 +78,25 @@ pub(super) fn leave(
     drains.leave(cx.now, settings, departure, probed, out)
 }
 
+/// Handles a reload that lowers the priority of an instance. That asks its whole sync group to leave.
+pub(super) fn demote(
+    slot: Slot,
+    instances: &InstanceTable,
+    groups: &SyncGroups,
+    drains: &mut DrainCoordinator,
+    cx: &Environment<'_>,
+    out: &mut Vec<DrainEffect>,
+) {
+    for member in groups.election_group(slot) {
+        let Some(time) = cx.model.instances[member].drain_connections else { continue };
+        if instances[member].is_master() {
+            drains.record_demotion(instances.id(member));
+        } else {
+            drains.start_limit(cx.now, instances.id(member), time, out);
+        }
+    }
+}
+
 /// Returns the instances whose client probes the `notify_drain` of an instance or of its sync group waits for. An undo
 /// moves the whole group.
 pub(super) fn probed_instances(
@@ -111,7 +130,7 @@ pub(super) fn resume(
     let Some(saved) = fitting.find(|saved| settings.target().vips().contains(&saved.vip)) else { return };
 
     if let Some(mac) = saved.forwards_to {
-        return drains.resume_forwarding(cx.now, settings, mac, saved.until, out);
+        return drains.resume_forwarding(cx.now, settings, mac, out);
     }
 
     let key = instance.settings().key();
@@ -135,7 +154,7 @@ fn infer_progress(
     let mut owners = std::iter::once(instances.id(slot)).chain(groups.id_of(slot));
     let is_delayed = owners.any(|owner| previous.delayed_drain_scripts.contains(&owner));
     DrainProgress {
-        kind: if is_commanded { DrainKind::Planned } else { DrainKind::AfterFailure },
+        kind: if is_commanded { DrainKind::Commanded } else { DrainKind::AfterFailure },
         notice: if is_delayed { NoticeProgress::AwaitingProbe } else { NoticeProgress::Done },
     }
 }
@@ -149,7 +168,15 @@ pub(super) fn drain_settings(
     let link = drain_link(instance, cx.host.interfaces())?;
     let scope = DrainScope::new(instance.settings(), cx.model, cx.index.balanced_traffic()).ok()?;
     let endpoint = Endpoint::new(instance.election(), link)?;
-    DrainSettings::new(id, instance.election(), endpoint, DrainTarget::new(scope, link)?)
+    DrainSettings::new(id, instance.election(), endpoint, DrainTarget::new(scope, link, own_vmac(instance))?)
+}
+
+/// Returns the MAC address of the instance's VMAC interface.
+fn own_vmac(instance: &Instance) -> Option<MacAddr> {
+    match instance.settings().own_interface.as_deref() {
+        Some(OwnInterface { kind: OwnKind::Vmac(mac), .. }) => Some(*mac),
+        _ => None,
+    }
 }
 
 /// Returns the `interface` of an instance that has the keyword.
@@ -208,10 +235,7 @@ pub(super) fn locate_master(
     }
 
     let settings = instance.settings();
-    let own_vmac = match settings.own_interface.as_deref() {
-        Some(OwnInterface { kind: OwnKind::Vmac(mac), .. }) => Some(*mac),
-        _ => None,
-    };
+    let own_vmac = own_vmac(instance);
     let advert = HeardAdvert {
         source: received.source(),
         is_new,

@@ -12,6 +12,7 @@ use vrrpd_model::units::{IfIndex, Instant};
 use super::action::{Action, Listen};
 use super::assess;
 use super::assessor::Assessor;
+use super::before::Before;
 use super::causes::CauseMemory;
 use super::claims;
 use super::commands::{CommandEffect, HoldReview};
@@ -19,6 +20,7 @@ use super::drain_transitions::{self, FormerMaster, drain_settings};
 use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
+use super::group_health::GroupHealth;
 use super::hiccups::HiccupLog;
 use super::impairments::ImpairmentTable;
 use super::index::Index;
@@ -31,8 +33,7 @@ use super::resume::Resume;
 use super::vmac_wait::VmacWait;
 use super::{shutdown, taps};
 use crate::drain::{
-    Departure, DrainCoordinator, DrainEffect, DrainEvent, GroupCondition, Health, InstanceEffect,
-    may_follow_failure,
+    Departure, DrainCoordinator, DrainEffect, DrainEvent, InstanceEffect, may_follow_failure,
 };
 use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
@@ -41,37 +42,12 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, CallSpacing, Conflict, EffectSink, Election, ElectionCalls, Handover, Instance, InstanceConditions,
-    InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Peer, Predecessor, ResumeState, Slot,
-    State, StepDown, fast_handover,
+    InstanceId, InterfaceAddress, LeaveCause, Left, NoticeKind, Pause, Peer, ResumeState, Slot, State,
+    StepDown, fast_handover,
 };
 
 /// A step that may change the state of an [`Election`].
 type ElectionStep = fn(&mut Election, Instant, &mut dyn EffectSink);
-
-/// What an instance was just before an event.
-#[derive(Clone, Copy)]
-struct Before {
-    state: State,
-    reported_state: State,
-    was_handing_over: bool,
-    last_pause: Option<Pause>,
-    /// The router from which a backup with `drain_connections` would take over.
-    predecessor: Option<Predecessor>,
-}
-
-impl Before {
-    #[inline]
-    fn of(election: &Election, now: Instant) -> Self {
-        let has_drain = election.settings().drain_connections.is_some();
-        Self {
-            state: election.state(),
-            reported_state: election.reported_state(),
-            was_handing_over: election.is_handing_over(),
-            last_pause: election.last_pause(),
-            predecessor: if has_drain { election.backup().predecessor(now) } else { None },
-        }
-    }
-}
 
 /// All instances and sync groups of a node.
 #[derive(Debug, Default)]
@@ -179,6 +155,7 @@ impl ElectionCoordinator {
         let after_vips = self.update_drain(slot, before, left, cx);
         self.forward_actions(id, cx);
         self.apply_drain_effects(after_vips, cx);
+        self.limit_drain_if_commanded(slot, cx);
         self.instances.reschedule(slot);
     }
 
@@ -242,7 +219,7 @@ impl ElectionCoordinator {
         let mut effects = Vec::new();
         let after_vips = if let Some(left) = left {
             self.watch_failure(slot, left, cx.now);
-            let group = self.group_condition(slot, cx);
+            let group = self.group_health(slot).condition(&self.assessor(cx), cx);
             let probed = drain_transitions::probed_instances(slot, &self.instances, &self.groups, cx);
             let former = FormerMaster { id, instance: &self.instances[slot], left, group, probed };
             drain_transitions::leave(former, &mut self.drains, cx, &mut effects)
@@ -256,13 +233,20 @@ impl ElectionCoordinator {
         after_vips
     }
 
-    fn group_condition(&self, slot: Slot, cx: &Environment<'_>) -> GroupCondition {
-        let mut condition = GroupCondition::default();
-        for member in self.groups.election_group(slot) {
-            let has_penalty = self.impairments.penalties(self.instances.id(member)).next().is_some();
-            condition.add_member(self.instances[member].election(), has_penalty, self.own_health(member, cx));
+    #[inline]
+    fn limit_drain_if_commanded(&mut self, slot: Slot, cx: &mut Environment<'_>) {
+        let id = self.instances.id(slot);
+        if let Some(time) = self.instances[slot].settings().drain_connections
+            && cx.operator.admin().is_out_of_service(id)
+        {
+            let mut effects = Vec::new();
+            self.drains.start_limit(cx.now, id, time, &mut effects);
+            self.apply_drain_effects(effects, cx);
         }
-        condition
+    }
+
+    fn group_health(&self, slot: Slot) -> GroupHealth<'_> {
+        GroupHealth::of(slot, &self.instances, &self.groups, &self.impairments)
     }
 
     /// Like [`Self::run_instance`], for the instance's election.
@@ -624,6 +608,7 @@ impl ElectionCoordinator {
         match effect {
             InstanceEffect::Announce => instance.announce_after_drain(now, actions),
             InstanceEffect::Notify => instance.notify_drain(actions),
+            InstanceEffect::RearmGroupScript => self.groups.rearm_drain_script(slot),
             InstanceEffect::RepeatPartingAdvert => {
                 instance.run_election(now, actions, |election, out| election.repeat_parting_advert(now, out));
             }
@@ -967,31 +952,21 @@ impl ElectionCoordinator {
             return;
         }
 
-        let members = self.groups.election_group(slot).into_iter();
-        let failures =
-            members.filter_map(|member| self.impairments.possible_hiccup(self.instances.id(member)));
-        if let Some((since, cause)) = failures.max_by_key(|(since, _)| *since) {
+        if let Some((since, cause)) = self.group_health(slot).possible_hiccup() {
             self.drains.watch_failure(now, self.instances.id(slot), since, cause);
         }
     }
 
-    /// Passes the health of the instances that have failed to their drains. A run of a check can change it without
+    /// Passes the health of the instances to their drains and forwardings. A run of a check can change it without
     /// changing a fault or a priority, so this follows every event.
     pub(super) fn review_failures(&mut self, cx: &mut Environment<'_>) {
-        let ids: Vec<InstanceId> = self.drains.depending_on_health().collect();
+        let ids = self.drains.depending_on_health(!self.impairments.is_empty());
         let mut effects = Vec::new();
         for slot in self.instances.slots_of(&ids) {
-            let members = self.groups.election_group(slot).into_iter();
-            let health = members.map(|member| self.own_health(member, cx)).max().unwrap_or_default();
+            let health = self.group_health(slot).health(&self.assessor(cx), cx);
             self.drains.record_health(cx.now, self.instances.id(slot), health, &mut effects);
         }
         self.apply_drain_effects(effects, cx);
-    }
-
-    fn own_health(&self, slot: Slot, cx: &Environment<'_>) -> Health {
-        let host = self.assessor(cx).host_view(slot);
-        let family = self.instances[slot].settings().family;
-        self.impairments.health(cx.now, self.instances.id(slot), family, &cx.model.role_checks, &host)
     }
 
     fn inquire_if_due(&mut self, slot: Slot, cx: &mut Environment<'_>) {
@@ -1205,6 +1180,18 @@ impl ElectionCoordinator {
         self.instances.update_socket(slot, conditions.path.as_ref(), cx.out);
         let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
         let path = conditions.path.clone();
+        if settings.priority < self.instances[slot].settings().priority {
+            let mut effects = Vec::new();
+            drain_transitions::demote(
+                slot,
+                &self.instances,
+                &self.groups,
+                &mut self.drains,
+                cx,
+                &mut effects,
+            );
+            self.apply_drain_effects(effects, cx);
+        }
         self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
         let id = self.instances.id(slot);
         if self.drains.involves(id) && drain_settings(id, &self.instances[slot], cx).is_none() {

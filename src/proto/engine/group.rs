@@ -265,6 +265,13 @@ impl SyncGroups {
         }
     }
 
+    /// Lets [`Self::notify_drain`] run the script of an instance's sync group once more.
+    pub(super) fn rearm_drain_script(&mut self, slot: Slot) {
+        if let Some(index) = self.index_of(slot) {
+            self.groups[index].has_notified_drain = false;
+        }
+    }
+
     /// Emits the last notification of each sync group.
     pub(super) fn notify_stop(&mut self, out: &mut Vec<Action>) {
         for group in &mut self.groups {

@@ -7,7 +7,8 @@ use vrrpd_model::config::RoleChecks;
 use vrrpd_model::units::{Family, Instant};
 
 use super::assess::{Contribution, HostView, Tracked};
-use crate::drain::Health;
+use crate::drain::{Health, Symptom};
+use crate::track::{RunEnd, ScriptMonitor};
 use crate::vrrp::{Fault, HiccupCause, InstanceId};
 
 /// How long an IPv6 instance without a source address counts as healthy. After a link flap, the kernel reports the new
@@ -41,20 +42,30 @@ impl Impairment {
     fn health(&self, now: Instant, family: Family, roles: &RoleChecks, host: &HostView<'_>) -> Health {
         match &self.source {
             _ if self.is_role_check(roles) => Health::Lost,
-            Source::Tracked(Tracked::Script(name)) => {
-                // The latest run counts, however many more `rise` needs.
-                let is_recovering = host.check(name).is_some_and(|check| check.contrary_results() > 0);
-                if is_recovering { Health::Healthy } else { Health::Failing }
-            }
-            Source::Tracked(Tracked::Interface(_)) => Health::Failing,
+            Source::Tracked(Tracked::Script(name)) => match host.check(name) {
+                Some(check) => self.health_of_check(check),
+                None => Health::Failing(Symptom::FailingCheck, self.since),
+            },
+            Source::Tracked(Tracked::Interface(_)) => Health::Failing(Symptom::NoLink, self.since),
             // A node whose address stays away may have lost its routes to the clients too. They must then reconnect.
             Source::Instance(Fault::NoSource) => {
-                let may_be_detecting = family == Family::V6 && now.since(self.since) < ADDRESS_DETECTION_TIME;
-                if may_be_detecting { Health::Healthy } else { Health::Failing }
+                let detection = if family == Family::V6 { ADDRESS_DETECTION_TIME } else { Duration::ZERO };
+                let since = self.since + detection;
+                if now < since { Health::Healthy } else { Health::Failing(Symptom::NoLink, since) }
             }
             Source::Tracked(Tracked::File(_) | Tracked::Process(_) | Tracked::Bfd(_))
             | Source::Instance(_) => Health::Lost,
         }
+    }
+
+    fn health_of_check(&self, check: &ScriptMonitor) -> Health {
+        // The latest run counts, however many more `rise` needs.
+        if check.contrary_results() > 0 {
+            return Health::Healthy;
+        }
+        let is_refused = check.last_result().is_some_and(|result| result.end == RunEnd::ProbeRefused);
+        let symptom = if is_refused { Symptom::RefusedProbe } else { Symptom::FailingCheck };
+        Health::Failing(symptom, check.failing_since().unwrap_or(self.since))
     }
 }
 
@@ -88,6 +99,10 @@ impl ImpairmentTable {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn remove(&mut self, id: InstanceId) {
         self.0.remove(&id);
     }
@@ -109,7 +124,10 @@ impl ImpairmentTable {
         roles: &RoleChecks,
         host: &HostView<'_>,
     ) -> Health {
-        self.of(id).iter().map(|one| one.health(now, family, roles, host)).max().unwrap_or_default()
+        self.of(id)
+            .iter()
+            .map(|one| one.health(now, family, roles, host))
+            .fold(Health::Healthy, Health::worse)
     }
 
     /// Returns the newest failure of a check or a link, with its start time.

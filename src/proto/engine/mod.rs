@@ -6,6 +6,7 @@
 mod action;
 mod assess;
 mod assessor;
+mod before;
 mod causes;
 mod check_queue;
 mod claims;
@@ -19,6 +20,7 @@ mod event;
 mod foreign_routers;
 mod former_names;
 mod group;
+mod group_health;
 mod hiccups;
 mod host;
 mod impairments;

@@ -59,6 +59,8 @@ pub enum RunEnd {
     ProbesPassed,
     /// A probe has failed. The output is the cause.
     ProbeFailed,
+    /// Like [`Self::ProbeFailed`], for a probe whose connection was refused.
+    ProbeRefused,
     /// The checker process has not reported a result of the probes in time.
     NotRun,
 }
@@ -68,6 +70,11 @@ impl RunResult {
     pub fn of_probes(at: Instant, failure: Option<Redacted>) -> Self {
         let end = if failure.is_some() { RunEnd::ProbeFailed } else { RunEnd::ProbesPassed };
         Self { at, end, output: failure }
+    }
+
+    /// Creates the result of a check of which a probe was refused.
+    pub fn of_refusal(at: Instant, cause: Redacted) -> Self {
+        Self { at, end: RunEnd::ProbeRefused, output: Some(cause) }
     }
 
     pub fn is_success(&self) -> bool {
@@ -82,7 +89,7 @@ impl RunResult {
     /// Returns how the run ended, and the output that adds to that. The cause of a failed probe is complete by itself.
     pub fn parts(&self) -> (Redacted, Option<&Redacted>) {
         match (self.end, &self.output) {
-            (RunEnd::ProbeFailed, Some(cause)) => (cause.clone(), None),
+            (RunEnd::ProbeFailed | RunEnd::ProbeRefused, Some(cause)) => (cause.clone(), None),
             (end, output) => (end.to_string().into(), output.as_ref()),
         }
     }
@@ -114,7 +121,7 @@ impl fmt::Display for RunEnd {
             Self::TimedOut(timeout) => write!(f, "timed out after {} s", timeout.as_secs_f64()),
             Self::NotStarted => f.write_str("could not be started"),
             Self::ProbesPassed => f.write_str("succeeded"),
-            Self::ProbeFailed => f.write_str("failed"),
+            Self::ProbeFailed | Self::ProbeRefused => f.write_str("failed"),
             Self::NotRun => f.write_str("not run"),
         }
     }

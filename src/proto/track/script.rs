@@ -77,6 +77,8 @@ pub struct ScriptMonitor {
     last_result: Option<RunResult>,
     /// The last failed run. It differs from the last result while successes are counted toward `rise`.
     last_failure: Option<RunResult>,
+    /// When the first run has ended of those that have failed since the last success.
+    failing_since: Option<Instant>,
     /// Why the script could not be executed in its last run.
     refusal: Option<Redacted>,
     /// When the script entered its state.
@@ -116,6 +118,7 @@ impl ScriptMonitor {
             last_status: 0,
             last_result: None,
             last_failure: None,
+            failing_since: None,
             refusal: None,
             since: now,
             postponed_since: None,
@@ -204,6 +207,11 @@ impl ScriptMonitor {
     /// Returns the last failed run, even if the script has succeeded since.
     pub fn last_failure(&self) -> Option<&RunResult> {
         self.last_failure.as_ref()
+    }
+
+    /// Returns since when all runs have failed.
+    pub fn failing_since(&self) -> Option<Instant> {
+        self.failing_since
     }
 
     /// Returns when the script last changed between passing and failing, or else when it was configured.
@@ -403,7 +411,10 @@ impl ScriptMonitor {
         let success = result.is_success();
         let skips_rise = self.is_in_startup_race(result.at);
         self.has_ever_passed |= success;
-        if !success {
+        if success {
+            self.failing_since = None;
+        } else {
+            self.failing_since.get_or_insert(result.at);
             self.last_failure = Some(result.clone());
         }
         self.refusal = None;
@@ -454,7 +465,9 @@ fn logged_reason(result: &RunResult) -> String {
     match result.end {
         RunEnd::TimedOut(_) => "timed_out".to_owned(),
         RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => result.end.to_string(),
-        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::NotRun => result.parts().0.reveal().to_owned(),
+        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::ProbeRefused | RunEnd::NotRun => {
+            result.parts().0.reveal().to_owned()
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::{DrainAction, DrainEvent};
+use vrrpd_proto::drain::{DrainAction, DrainEvent, ForwardRules};
 use vrrpd_proto::engine::InstanceId;
 
 use super::host::Port;
@@ -108,7 +108,7 @@ pub(super) fn perform(
 ) -> Option<DrainEvent> {
     let clock_lag = hosts[host].clock_lag;
     match action {
-        DrainAction::Forward { request, target, to, until, .. } => {
+        DrainAction::Forward(ForwardRules { request, target, to, until, .. }) => {
             let rules = Rules { target: target.clone(), forward_to: Some(*to), until: *until + clock_lag };
             hosts[host].tcp.set_rules(instance, Some(rules));
             return Some(DrainEvent::Forwarding { instance, request: *request, needs_confirmation: false });
@@ -118,7 +118,10 @@ pub(super) fn perform(
             hosts[host].tcp.set_rules(instance, Some(rules));
             return Some(DrainEvent::Forwarding { instance, request: *request, needs_confirmation: false });
         }
-        DrainAction::StopForwarding => hosts[host].tcp.set_rules(instance, None),
+        DrainAction::RenewForwarding(until) => hosts[host].tcp.renew_rules(instance, *until + clock_lag),
+        DrainAction::StopForwarding | DrainAction::ResetForwarded => {
+            hosts[host].tcp.set_rules(instance, None)
+        }
         DrainAction::Keep { target, until, .. } => hosts[host].tcp.keep(target, *until + clock_lag),
         DrainAction::Release(target) => hosts[host].tcp.release(target),
         DrainAction::DropRefusals { target, drops_syns } => {
@@ -133,10 +136,11 @@ pub(super) fn perform(
                 }
             }
         }
-        // The preparation covers the time that a real host needs for its rules. A simulated host is no gateway, and the
-        // caller sends signals.
+        // The preparation covers the time that a real host needs for its rules. A simulated host is no gateway, its
+        // clients retransmit without a pause, and the caller sends signals.
         DrainAction::Prepare { .. }
         | DrainAction::ConfirmForwarding
+        | DrainAction::WatchSegments(_)
         | DrainAction::Signal(_)
         | DrainAction::SignalAfterResets(_) => {}
     }

@@ -135,6 +135,12 @@ impl Tcp {
         };
     }
 
+    pub(super) fn renew_rules(&mut self, instance: InstanceId, until: Instant) {
+        if let Some(rules) = self.rules.get_mut(&instance) {
+            rules.until = until;
+        }
+    }
+
     /// Returns the rules for `vip` that have not expired.
     pub(super) fn rules_for(&self, now: Instant, vip: IpAddr) -> Option<&Rules> {
         self.rules.values().find(|rules| now < rules.until && rules.target.vips().contains(&vip))

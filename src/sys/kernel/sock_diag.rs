@@ -19,16 +19,19 @@ const SOCK_DESTROY: u16 = 21;
 
 /// The TCP states in which the peer may still wait for data: `ESTABLISHED`, `FIN_WAIT1` and `CLOSE_WAIT`.
 const OPEN_STATES: u32 = 1 << 1 | 1 << 4 | 1 << 8;
+const SYN_RECV: u32 = 1 << 3;
 const FIN_WAIT2: u32 = 1 << 5;
 /// The TCP states in which a connection still needs the peer's segments: the open ones, `SYN_RECV`, `FIN_WAIT2`,
 /// `LAST_ACK` and `CLOSING`.
-const UNFINISHED_STATES: u32 = OPEN_STATES | 1 << 3 | FIN_WAIT2 | 1 << 9 | 1 << 11;
+const UNFINISHED_STATES: u32 = OPEN_STATES | SYN_RECV | FIN_WAIT2 | 1 << 9 | 1 << 11;
 
 /// Length of `struct inet_diag_sockid`: two ports, two addresses of 16 bytes, the interface and an 8-byte cookie.
 const ID_LEN: usize = 48;
 /// Offsets of that ID in a request (`struct inet_diag_req_v2`) and in a reply (`struct inet_diag_msg`).
 const ID_IN_REQUEST: usize = 8;
 const ID_IN_REPLY: usize = 4;
+/// Offset of the number of retransmissions in a reply.
+const RETRANSMISSIONS_IN_REPLY: usize = 3;
 /// Offset of the socket's inode number in a reply.
 const INODE_IN_REPLY: usize = 68;
 const ATTRIBUTES_IN_REPLY: usize = 72;
@@ -57,6 +60,7 @@ pub(super) struct DiagMessage {
     states: u32,
     /// Whether no process has the socket open.
     is_orphan: bool,
+    has_retransmitted: bool,
     id: [u8; ID_LEN],
     /// The optional attributes that a request selects.
     extensions: u8,
@@ -77,6 +81,7 @@ impl DiagMessage {
             family,
             states: OPEN_STATES,
             is_orphan: false,
+            has_retransmitted: false,
             id: [0; ID_LEN],
             attributes: Vec::new(),
             extensions: 0,
@@ -132,6 +137,11 @@ impl DiagMessage {
     /// minute, although nothing depends on it.
     pub(super) fn is_finished(&self) -> bool {
         self.is_orphan && self.states == FIN_WAIT2
+    }
+
+    /// Whether this host has answered a SYN at least a second ago, and the peer has not completed the handshake.
+    pub(super) fn is_handshake_overdue(&self) -> bool {
+        self.states == SYN_RECV && self.has_retransmitted
     }
 
     /// Whether destroying the socket removes it. Before Linux 6.11, one that its process has closed only loses its data
@@ -240,6 +250,7 @@ impl NetlinkDeserializable for DiagMessage {
             family,
             states,
             is_orphan,
+            has_retransmitted: payload.get(RETRANSMISSIONS_IN_REPLY).is_some_and(|count| *count > 0),
             id: id.unwrap_or([0; ID_LEN]),
             extensions: 0,
             received_segments: parse_received_segments(payload),

@@ -250,3 +250,15 @@ fn a_master_without_the_word_keeps_the_vips() {
         },
     );
 }
+
+#[test]
+fn the_drain_after_an_automatic_switchover_has_no_time_limit() {
+    let adjust = |layout: &mut Layout| layout.has_drain = true;
+    for_adjusted_layouts(36_000, 2, adjust, |cluster| {
+        cluster.connect_client();
+        cluster.site.broken.insert(FIRST);
+        cluster.wait_for_holder(secs(60), SECOND);
+        cluster.run_for(secs(60));
+        assert!(cluster.is_draining(FIRST));
+    });
+}

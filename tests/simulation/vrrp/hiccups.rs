@@ -1,199 +1,18 @@
 //! Hiccups and real failures with `drain_connections`, judged by the TCP connections of a simulated client.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::SignalKind;
-use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
-use vrrpd_proto::vrrp::{self, NoticeKind};
+use vrrpd_proto::drain::{CHECK_TOLERANCE, GRACE_PERIOD, SILENCE_TIMEOUT, SignalKind};
+use vrrpd_proto::engine::OperatorAction;
+use vrrpd_proto::vrrp::NoticeKind;
 use vrrpd_simulate::lan::SegmentOutcome::{Delivered, Lost, Reset};
-use vrrpd_simulate::lan::{Connection, Lan, SegmentOutcome};
 
 use super::harness::client::site::{CHECK, PENALTY_FILE, Site};
 use super::harness::conf::{ms, secs};
 use super::harness::drain::hiccup::Hiccup;
-use super::harness::drain::history::{History, start_site};
+use super::harness::drain::pair::{Event, Pair, STEP, WEIGHT, fast, slow, without_keyword};
 use super::harness::handover::cluster::{MAINTENANCE, SWITCHOVER};
-use super::harness::models::{address, model};
-
-const KEYWORD: &str = "drain_connections 30";
-/// The time between two segments of a connection.
-const STEP: Duration = ms(5);
-/// A weight that takes node 0 below node 1.
-const WEIGHT: i32 = -100;
-
-/// Something that happens to a pair.
-type Event = fn(&mut Pair);
-
-/// Returns a pair with the keyword, the further `lines`, and `advert_int 0.1`.
-fn fast(lines: &[&'static str]) -> Site {
-    Site { interval: ms(100), lines: [&[KEYWORD], lines].concat(), ..Site::pair() }
-}
-
-fn slow(lines: &[&'static str]) -> Site {
-    Site { interval: secs(1), ..fast(lines) }
-}
-
-fn without_keyword(site: &Site) -> Site {
-    let mut site = site.clone();
-    site.lines.retain(|line| *line != KEYWORD);
-    site
-}
-
-/// Two nodes, of which node 0 is MASTER at first.
-struct Pair {
-    lan: Lan<History>,
-    site: Site,
-    /// A connection that node 0 has accepted before anything has happened.
-    old: Connection,
-    /// The connections that must not be reset while time passes.
-    watched: Vec<Connection>,
-    /// Describes the case in a failure message.
-    case: String,
-}
-
-impl Pair {
-    fn start(site: &Site) -> Self {
-        Self::with_configurations(site, &[0, 1].map(|node| site.configuration(node, false)))
-    }
-
-    fn with_configurations(site: &Site, configurations: &[String]) -> Self {
-        let mut lan = start_site(1, site, configurations);
-        let old = lan.connect(address(51)).unwrap();
-        assert_eq!(old.host(), 0);
-        Self { lan, site: site.clone(), old, watched: Vec::new(), case: format!("{site:?}") }
-    }
-
-    fn describe(mut self, case: impl std::fmt::Debug) -> Self {
-        self.case += &format!(", {case:?}");
-        self
-    }
-
-    fn watch_old(mut self) -> Self {
-        self.watched.push(self.old);
-        self
-    }
-
-    #[track_caller]
-    fn run_for(&mut self, time: Duration) {
-        let end = self.lan.now() + time;
-        while self.lan.now() < end {
-            self.lan.run_for(STEP);
-            for connection in &self.watched {
-                assert_ne!(self.lan.segment_outcome(*connection), Reset, "{connection:?}: {}", self.case);
-            }
-        }
-    }
-
-    /// Returns how long it takes until the condition holds.
-    #[track_caller]
-    fn run_until(&mut self, condition: impl Fn(&Self) -> bool) -> Duration {
-        let began = self.lan.now();
-        while !condition(self) {
-            assert!(self.lan.now().since(began) < secs(20), "the condition never holds: {}", self.case);
-            self.run_for(STEP);
-        }
-        self.lan.now().since(began)
-    }
-
-    #[track_caller]
-    fn run_until_released(&mut self) {
-        self.run_until(|pair| !pair.holds_vip(0));
-    }
-
-    #[track_caller]
-    fn run_until_taken_over(&mut self) {
-        self.run_until(|pair| pair.holds_vip(1));
-        self.run_for(STEP);
-    }
-
-    /// Returns how long it takes until a segment of the old connection gets a reset.
-    #[track_caller]
-    fn time_to_reset(&mut self) -> Duration {
-        self.run_until(|pair| pair.lan.segment_outcome(pair.old) == Reset)
-    }
-
-    /// Returns how long it takes until node 0 resets the old connection by itself.
-    #[track_caller]
-    fn time_to_own_reset(&mut self) -> Duration {
-        self.run_until(|pair| pair.lan.reply_outcome(pair.old) == Reset)
-    }
-
-    /// Lets node 0 have a hiccup.
-    #[track_caller]
-    fn hiccup(&mut self, hiccup: Hiccup, length: Duration) {
-        hiccup.begin(&mut self.lan, 0);
-        self.run_for(length);
-        hiccup.end(&mut self.lan, 0);
-    }
-
-    /// Lets node 0 fail, and returns when node 1 has taken over.
-    #[track_caller]
-    fn fail_over(&mut self, failure: Hiccup) {
-        failure.begin(&mut self.lan, 0);
-        self.run_until_taken_over();
-    }
-
-    /// Opens a connection that `node` must accept, and that must not be reset.
-    #[track_caller]
-    fn connect_to(&mut self, node: usize) -> Connection {
-        let connection = self.lan.connect(address(51));
-        assert_eq!(connection.map(Connection::host), Some(node), "{}", self.case);
-        self.watched.extend(connection);
-        connection.unwrap()
-    }
-
-    fn send(&mut self, node: usize, action: OperatorAction) {
-        let command = OperatorCommand { id: 1, names: vec!["VI51".to_owned()], action, info: Arc::default() };
-        self.lan.send_command(node, command).unwrap();
-    }
-
-    fn remove_keyword(&mut self, node: usize) {
-        self.lan.reload(node, model(&without_keyword(&self.site).configuration(node, false))).unwrap();
-    }
-
-    fn holds_vip(&self, node: usize) -> bool {
-        self.lan.hosts()[node].holds_since(address(51)).is_some()
-    }
-
-    fn has_drain_state(&self) -> [bool; 2] {
-        [0, 1].map(|node| self.lan.hosts()[node].has_drain_state())
-    }
-
-    fn hiccups(&self, node: usize) -> Vec<vrrp::Hiccup> {
-        let (_, status, _) = self.lan.hosts()[node].engine().unwrap().view().statuses(0, 1).remove(0);
-        status.hiccups
-    }
-
-    /// Returns when node 0 has run `notify_drain`.
-    fn drain_notices(&self) -> Vec<Instant> {
-        let notices = self.lan.observer.notices().iter();
-        notices.filter(|one| one.node == 0 && one.kind == NoticeKind::Draining).map(|one| one.at).collect()
-    }
-
-    #[track_caller]
-    fn assert_old_is(&self, outcome: SegmentOutcome) {
-        assert_eq!(self.lan.segment_outcome(self.old), outcome, "{}", self.case);
-    }
-
-    #[track_caller]
-    fn assert_between(&self, time: Duration, shortest: Duration, longest: Duration) {
-        assert!((shortest..=longest).contains(&time), "it takes {time:?}: {}", self.case);
-    }
-
-    /// Asserts that only `master` holds the VIP, that the watched connections work, and that nothing outlasts them.
-    #[track_caller]
-    fn assert_survival(&mut self, master: usize) {
-        assert!(self.holds_vip(master) && !self.holds_vip(1 - master), "{}", self.case);
-        for connection in std::mem::take(&mut self.watched) {
-            assert_eq!(self.lan.segment_outcome(connection), Delivered, "{connection:?}: {}", self.case);
-            self.lan.disconnect(connection);
-        }
-        self.run_for(secs(1));
-        assert_eq!(self.has_drain_state(), [false, false], "{}", self.case);
-    }
-}
+use super::harness::models::address;
 
 #[test]
 fn no_connection_breaks_in_a_random_hiccup() {
@@ -201,7 +20,7 @@ fn no_connection_breaks_in_a_random_hiccup() {
 }
 
 #[test]
-fn the_connections_of_both_nodes_survive_each_hiccup_of_2_seconds() {
+fn the_connections_of_both_nodes_survive_each_hiccup_of_3_seconds() {
     for hiccup in Hiccup::ALL {
         for site in [fast(&[]), fast(&["reset_connections"]), Site { weight: WEIGHT, ..fast(&[]) }] {
             let mut pair = Pair::start(&site).describe(hiccup).watch_old();
@@ -210,7 +29,7 @@ fn the_connections_of_both_nodes_survive_each_hiccup_of_2_seconds() {
             // A master that receives its rival's adverts draws the clients back at once.
             let hears_rival = matches!(hiccup, Hiccup::OwnAdvertsLost | Hiccup::OwnPacketsLost);
             pair.connect_to(if hears_rival { 0 } else { 1 });
-            pair.run_for(secs(2) - pair.lan.now().since(began));
+            pair.run_for(secs(3) - pair.lan.now().since(began));
             hiccup.end(&mut pair.lan, 0);
 
             pair.run_for(secs(10));
@@ -245,11 +64,11 @@ fn with_nopreempt_a_recovered_node_continues_in_an_ordinary_drain() {
 }
 
 #[test]
-fn the_successor_of_a_silent_master_resets_2800_ms_after_the_last_advert() {
+fn the_successor_of_a_silent_master_resets_3700_ms_after_the_last_advert() {
     let mut pair = Pair::start(&fast(&[]));
     pair.lan.crash(0).unwrap();
     let time = pair.time_to_reset();
-    pair.assert_between(time, ms(2700), ms(2800) + STEP);
+    pair.assert_between(time, ms(3600), ms(3700) + STEP);
     assert_eq!(pair.has_drain_state(), [false, false]);
 }
 
@@ -268,14 +87,18 @@ fn new_clients_are_served_as_early_as_without_the_keyword() {
 }
 
 #[test]
-fn a_real_failure_at_the_default_interval_resets_as_early_as_without_the_keyword() {
+fn a_real_failure_at_the_default_interval_resets_almost_as_early_as_without_the_keyword() {
     for failure in [Hiccup::Freeze, Hiccup::LinkFlap, Hiccup::Pause] {
         let [with, without] = [slow(&[]), without_keyword(&slow(&[]))].map(|site| {
             let mut pair = Pair::start(&site).describe(failure);
             failure.begin(&mut pair.lan, 0);
             pair.time_to_reset()
         });
-        assert_eq!(with, without, "{failure:?}");
+        // The backup takes over 3.61 s after the last advert.
+        assert!(
+            (without..=without + ms(100)).contains(&with),
+            "{failure:?}: {with:?} instead of {without:?}"
+        );
     }
 }
 
@@ -305,14 +128,14 @@ fn idle_connections_wait_for_the_vip_to_return_if_the_successor_does_not_forward
 }
 
 #[test]
-fn a_node_whose_check_keeps_failing_resets_3_seconds_after_it_gave_up_the_vip() {
+fn a_node_whose_check_keeps_failing_resets_10_seconds_after_the_first_failed_run() {
     for weight in [0, WEIGHT] {
         for site in [fast(&[]), fast(&["reset_connections"]), slow(&[])] {
             let mut pair = Pair::start(&Site { weight, ..site });
             Hiccup::FailingCheck.begin(&mut pair.lan, 0);
-            pair.run_until_released();
+            // The check runs once a second.
             let time = pair.time_to_own_reset();
-            pair.assert_between(time, secs(3) - STEP, secs(3) + STEP);
+            pair.assert_between(time, CHECK_TOLERANCE, CHECK_TOLERANCE + secs(1) + STEP);
 
             pair.run_for(STEP);
             assert_eq!(pair.has_drain_state(), [false, false], "{}", pair.case);
@@ -331,7 +154,7 @@ fn a_node_is_healthy_if_the_latest_run_passed_whatever_rise_is() {
         pair.run_for(secs(6));
         pair.assert_survival(0);
 
-        // One run passes, but the last one in the grace period fails.
+        // One run passes, which restarts the time.
         let mut pair = Pair::start(&site);
         Hiccup::FailingCheck.begin(&mut pair.lan, 0);
         pair.run_until_released();
@@ -339,7 +162,7 @@ fn a_node_is_healthy_if_the_latest_run_passed_whatever_rise_is() {
         pair.run_for(secs(1));
         Hiccup::FailingCheck.begin(&mut pair.lan, 0);
         let time = pair.time_to_own_reset();
-        pair.assert_between(time, secs(1), secs(4));
+        pair.assert_between(time, CHECK_TOLERANCE, CHECK_TOLERANCE + secs(1) + STEP);
     }
 }
 
@@ -366,7 +189,7 @@ fn notify_drain_runs_only_once_the_node_is_healthy_and_the_vip_has_stayed_away()
     let script = "notify_drain /bin/true";
     for hiccup in [Hiccup::LinkFlap, Hiccup::FailingCheck, Hiccup::Pause] {
         // The VIP returns, or the node does not recover in time.
-        for length in [secs(2), secs(10)] {
+        for length in [secs(2), secs(15)] {
             let mut pair = Pair::start(&fast(&[script])).describe((hiccup, length));
             pair.hiccup(hiccup, length);
             pair.run_for(secs(10));
@@ -456,12 +279,12 @@ fn a_certain_failure_of_the_old_master_ends_its_grace_period() {
 }
 
 #[test]
-fn a_power_loss_of_the_old_master_in_its_grace_period_resets_within_3_seconds() {
+fn a_power_loss_of_the_old_master_in_its_grace_period_resets_within_3700_ms() {
     let mut pair = Pair::start(&fast(&[]));
     pair.fail_over(Hiccup::FailingCheck);
     pair.lan.crash(0).unwrap();
     let time = pair.time_to_reset();
-    pair.assert_between(time, Duration::ZERO, secs(3));
+    pair.assert_between(time, Duration::ZERO, SILENCE_TIMEOUT);
     assert_eq!(pair.has_drain_state(), [false, false]);
 }
 
@@ -471,7 +294,7 @@ fn a_stop_in_the_grace_period_does_not_prolong_it() {
     pair.fail_over(Hiccup::FailingCheck);
     pair.lan.stop(0).unwrap();
     let time = pair.time_to_own_reset();
-    pair.assert_between(time, Duration::ZERO, secs(3));
+    pair.assert_between(time, GRACE_PERIOD, CHECK_TOLERANCE);
     pair.run_for(STEP);
     assert!(!pair.lan.hosts()[0].is_stopping());
 }
@@ -532,22 +355,21 @@ fn an_upgrade_does_not_turn_a_grace_period_into_a_full_drain() {
         pair.run_for(secs(1));
         pair.lan.upgrade(node).unwrap();
         let time = pair.time_to_own_reset();
-        pair.assert_between(time, secs(1), secs(3) + ms(100));
+        pair.assert_between(time, CHECK_TOLERANCE - secs(2), CHECK_TOLERANCE + ms(100));
     }
 }
 
 #[test]
-fn an_upgrade_does_not_turn_the_drain_after_a_preemption_into_a_grace_period() {
+fn an_upgrade_does_not_turn_the_drain_after_a_lowered_priority_into_a_grace_period() {
     let mut pair = Pair::start(&fast(&[])).watch_old();
-    let raised = Site { priorities: vec![150, 200], ..pair.site.clone() };
-    pair.lan.reload(1, model(&raised.configuration(1, false))).unwrap();
+    pair.set_priority(0, 50);
     pair.run_until_released();
     pair.run_for(secs(1));
     pair.lan.upgrade(0).unwrap();
 
     // A service that has been told to stop listening fails its check.
     Hiccup::FailingCheck.begin(&mut pair.lan, 0);
-    pair.run_for(secs(10));
+    pair.run_for(CHECK_TOLERANCE * 2);
     pair.assert_survival(1);
 }
 
@@ -571,7 +393,7 @@ fn notify_drain_runs_once_whenever_the_vrrp_process_is_replaced() {
 }
 
 #[test]
-fn a_peer_without_the_keyword_delays_a_reset_by_at_most_3_seconds() {
+fn a_peer_without_the_keyword_delays_a_reset_by_at_most_3700_ms() {
     let site = fast(&[]);
     for lacking in [0, 1] {
         for failure in [Hiccup::FailingCheck, Hiccup::Freeze, Hiccup::LinkFlap] {
@@ -581,7 +403,7 @@ fn a_peer_without_the_keyword_delays_a_reset_by_at_most_3_seconds() {
             pair.fail_over(failure);
             pair.connect_to(1);
             let time = pair.time_to_reset();
-            pair.assert_between(time, Duration::ZERO, secs(3));
+            pair.assert_between(time, Duration::ZERO, SILENCE_TIMEOUT);
 
             pair.watched.clear();
             failure.end(&mut pair.lan, 0);
@@ -623,7 +445,7 @@ fn a_replayed_or_forged_signal_starts_no_forwarding() {
         }
     }
 
-    pair.run_for(secs(3));
+    pair.run_for(SILENCE_TIMEOUT);
     assert_eq!(pair.lan.segment_outcome(interim), Reset);
     pair.watch_old().assert_survival(0);
 }
@@ -639,7 +461,7 @@ fn a_replayed_answer_does_not_prolong_the_forwarding_to_a_silent_master() {
 
     pair.lan.crash(0).unwrap();
     pair.run_until_taken_over();
-    for _ in 0..25 {
+    for _ in 0..35 {
         pair.assert_old_is(if pair.has_drain_state()[1] { Lost } else { Reset });
         for answer in &answers {
             pair.lan.inject_signal(1, answer.outgoing).unwrap();

@@ -26,6 +26,7 @@ mod identity;
 mod lease_order;
 mod leases;
 mod leftover_vips;
+mod long_drains;
 mod preemption;
 mod rejected;
 mod scaling;

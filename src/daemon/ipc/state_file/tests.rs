@@ -132,7 +132,7 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
     let instances = [(build_hash(&all[0].1), master(7))].into_iter().collect();
     let known = Records {
         ah_sequences: FxHashMap::default(),
-        drains: [(4, DrainProgress { kind: DrainKind::Planned, notice: NoticeProgress::Done })]
+        drains: [(4, DrainProgress { kind: DrainKind::Commanded, notice: NoticeProgress::Done })]
             .into_iter()
             .collect(),
         delayed_drain_scripts: [3].into_iter().collect(),
@@ -270,7 +270,7 @@ fn the_progress_of_a_drain_survives_an_upgrade_until_the_drain_ends() {
     let mut writer = StateWriter::map(file.share().unwrap()).unwrap();
     writer.arrange(Layout { instances: &all, drains: &[(id, None)], ..Layout::default() }).unwrap();
 
-    for kind in [DrainKind::Planned, DrainKind::AfterFailure] {
+    for kind in [DrainKind::Commanded, DrainKind::Preempted, DrainKind::AfterFailure] {
         for notice in [NoticeProgress::AwaitingSuccessor, NoticeProgress::AwaitingProbe, NoticeProgress::Done]
         {
             let progress = Some(DrainProgress { kind, notice });

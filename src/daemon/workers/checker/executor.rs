@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::track::ClientFailure;
+use vrrpd_proto::track::{ClientFailure, FailureKind};
 use vrrpd_sys::checker::{ProbeContext, ProbeSet, ProbeTls, TlsFileSource, Vips, run_probe};
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -71,6 +71,7 @@ async fn run_check(set: ProbeSet, timeout: Duration) -> RunOutcome {
     match set.run(timeout).await {
         Ok(()) => RunOutcome::Passed,
         Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
+        Err(failure) if failure.kind() == FailureKind::Refused => RunOutcome::Refused(failure.into_text()),
         Err(failure) => RunOutcome::Failed(failure.into_text(), None),
     }
 }

@@ -97,16 +97,14 @@ impl Backlog {
             DrainAction::Prepare { target, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Prepare { target, until }));
             }
-            DrainAction::Forward { request, target, to, is_resumed, until, was_draining } => {
-                push(DrainStep::ChangeRules(RuleChange::Forward {
-                    request,
-                    target,
-                    to,
-                    is_resumed,
-                    until,
-                    was_draining,
-                }));
+            DrainAction::Forward(rules) => push(DrainStep::ChangeRules(RuleChange::Forward(rules))),
+            DrainAction::RenewForwarding(until) => {
+                push(DrainStep::ChangeRules(RuleChange::RenewForwarding(until)))
             }
+            DrainAction::WatchSegments(is_on) => {
+                push(DrainStep::ChangeRules(RuleChange::WatchSegments(is_on)))
+            }
+            DrainAction::ResetForwarded => push(DrainStep::ChangeRules(RuleChange::ResetForwarded)),
             DrainAction::Withhold { request, target, until } => {
                 push(DrainStep::ChangeRules(RuleChange::Withhold { request, target, until }));
             }

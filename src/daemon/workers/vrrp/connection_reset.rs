@@ -71,11 +71,18 @@ impl ConnectionReset {
         }
     }
 
-    /// Schedules the reset for those of `vips` that have `reset_connections`.
-    pub(super) fn push(&mut self, vips: &[InterfaceAddress]) {
-        if self.accepts_requests() {
-            let vips = vips.iter().map(InterfaceAddress::key);
-            self.waiting.extend(vips.filter(|(_, address)| self.enabled.contains(address)));
+    /// Schedules the reset for those of `vips` that have `reset_connections`. A reset into a link that is down would be
+    /// lost, so those connections stay open. They continue if the VIP returns.
+    pub(super) fn push(&mut self, vips: &[InterfaceAddress], engine: &Engine) {
+        if !self.accepts_requests() {
+            return;
+        }
+        for (interface, address) in vips.iter().map(InterfaceAddress::key) {
+            if self.enabled.contains(&address)
+                && engine.view().interfaces().by_index(interface).is_some_and(|link| link.up)
+            {
+                self.waiting.push((interface, address));
+            }
         }
     }
 

@@ -24,6 +24,8 @@ use vrrpd_sys::kernel::drain::{
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
+use super::drain_obstacles::ObstacleWatch;
+
 /// How long an old master keeps its VIPs until it drops refusals. The new master may have added them already.
 const REFUSALS_TIMEOUT: Duration = Duration::from_millis(25);
 
@@ -63,10 +65,12 @@ pub(super) struct DrainExecutor {
     events: VecDeque<DrainEvent>,
     /// Since when and why the kernel rejects the rules.
     unsupported: Option<(Instant, String)>,
+    obstacles: ObstacleWatch,
 }
 
 impl DrainExecutor {
     pub(super) fn configure(&mut self, model: &Model, firewall: &mut Firewall) {
+        self.obstacles.configure(kernel::now(), model);
         if !model.global.has_drain_connections {
             self.unsupported = None;
             return;
@@ -89,8 +93,7 @@ impl DrainExecutor {
     ) -> Option<(FirewallTicket, Duration)> {
         match step {
             DrainStep::ChangeRules(change) => {
-                let sorts_segments =
-                    matches!(change, RuleChange::Forward { .. } | RuleChange::Withhold { .. });
+                let sorts_segments = matches!(change, RuleChange::Forward(_) | RuleChange::Withhold { .. });
                 let is_awaited = sorts_segments && self.unsupported.is_none();
                 let ticket = firewall.change_drain_rules(instance, change);
                 return is_awaited.then_some((ticket, DrainScope::MAX_WAIT_FOR_RULES));
@@ -165,12 +168,12 @@ impl DrainExecutor {
         let backup_links = backup_links(engine);
         let masters = masters_by_vip(engine);
         let routes = self.routes.clone();
-        let has_virtual_routing = has_virtual_routing(engine.model());
+        let may_change_routing = may_change_routing(engine.model());
         // A count can still be requested when the last drain has ended. Its packet socket must not stay open.
         let stalls = if self.kept.is_empty() { StallWatch::default() } else { self.stalls.clone() };
         let count = move || {
             let mut counts = drain::count_connections(&targets, &backup_links, &masters, &routes)?;
-            stalls.examine(&targets, has_virtual_routing, &routes, &mut counts);
+            stalls.examine(&targets, may_change_routing, &routes, &mut counts);
             Ok(counts)
         };
         match blocking::try_spawn(count) {
@@ -230,12 +233,23 @@ impl DrainExecutor {
             tokio::select! {
                 biased;
                 result = finish(&mut self.count) => self.record_count(result),
+                () = self.obstacles.finish() => {}
                 signal = receive(&mut self.signals) => return signal,
             }
         }
     }
 
-    pub(super) fn problem(&self, model: &Model) -> Option<Problem> {
+    pub(super) fn examine_interfaces_if_due(&mut self, now: Instant, engine: &Engine) {
+        self.obstacles.start_if_due(now, engine);
+    }
+
+    pub(super) fn problems(&self, model: &Model) -> Vec<Problem> {
+        let mut problems = self.obstacles.problems(model);
+        problems.extend(self.rejection(model));
+        problems
+    }
+
+    fn rejection(&self, model: &Model) -> Option<Problem> {
         let (since, cause) = self.unsupported.as_ref()?;
         let instances = model.instances.iter().filter(|instance| instance.drain_connections.is_some());
         let problem =
@@ -267,8 +281,13 @@ fn has_vips_on_several_links(model: &Model) -> bool {
     links.any(|link| Some(link) != first)
 }
 
-fn has_virtual_routing(model: &Model) -> bool {
-    model.instances.iter().any(|instance| !instance.routes.is_empty() || !instance.rules.is_empty())
+/// Whether the routes may depend on the state of an instance: through its virtual routes or rules, or a notify script.
+fn may_change_routing(model: &Model) -> bool {
+    let of_instance = |instance: &Arc<VrrpInstance>| {
+        !instance.routes.is_empty() || !instance.rules.is_empty() || instance.notify.has_any_except_drain()
+    };
+    model.instances.iter().any(of_instance)
+        || model.sync_groups.iter().any(|group| group.notify.has_any_except_drain())
 }
 
 /// Returns the links of the instances that are not MASTER, or are about to leave that state.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
-use vrrpd_proto::drain::DrainAction;
+use vrrpd_proto::drain::{DrainAction, ForwardStart};
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen, blocked_vips};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
@@ -311,7 +311,7 @@ impl Executor {
             }
             Action::Vrrp(id, action) => {
                 if let vrrp::Action::RemoveAddresses(vips) = &action {
-                    self.resets.push(vips);
+                    self.resets.push(vips, driver.engine());
                 }
                 if let Some(transmission) = self.backlog.push(id, action) {
                     driver.send(kernel::now(), id, &transmission, states);
@@ -347,18 +347,8 @@ impl Executor {
             }
             DrainAction::Signal(signal) => self.drains.send(&signal),
             // Not queued, so that the first update of the previous process's rules includes all instances.
-            DrainAction::Forward {
-                request,
-                target,
-                to,
-                is_resumed: is_resumed @ true,
-                until,
-                was_draining,
-            } => {
-                self.firewall.change_drain_rules(
-                    id,
-                    RuleChange::Forward { request, target, to, is_resumed, until, was_draining },
-                );
+            DrainAction::Forward(rules) if rules.start == ForwardStart::Resumed => {
+                self.firewall.change_drain_rules(id, RuleChange::Forward(rules));
             }
             action => self.backlog.push_drain(id, action),
         }
@@ -400,6 +390,7 @@ impl Executor {
         self.update_claim_filter(engine);
         if self.backlog.is_empty() {
             self.drains.start_count(engine);
+            self.drains.examine_interfaces_if_due(kernel::now(), engine);
         }
         if is_due(self.deadline(), now) {
             self.handle_timers(now, engine, states);
@@ -712,7 +703,7 @@ impl Executor {
         problems.extend(unmet_sysctls::problems(engine, self.own_interfaces.unmet_settings()));
         problems.extend(failed_scripts::problems(engine, &self.notify_scripts));
         problems.extend(self.resets.problem(engine.model()));
-        problems.extend(self.drains.problem(engine.model()));
+        problems.extend(self.drains.problems(engine.model()));
         if !self.firewall.has_failed() {
             problems.extend(blocked_vips(engine.view(), kernel::is_forwarding_off));
         }

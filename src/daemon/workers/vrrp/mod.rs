@@ -8,6 +8,7 @@ mod burst;
 mod client_probes;
 mod connection_reset;
 mod default_routes;
+mod drain_obstacles;
 mod drains;
 mod driver;
 mod etcd_clients;

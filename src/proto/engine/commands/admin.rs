@@ -45,6 +45,11 @@ impl AdminStateTable {
         self.get(id).map_or(AdminState::Ordinary, |entry| entry.state)
     }
 
+    /// Whether an operator has put the instance into maintenance, or on hold through a switchover.
+    pub(crate) fn is_out_of_service(&self, id: InstanceId) -> bool {
+        self.get(id).is_some_and(|entry| is_lasting(entry) && !entry.is_automatic_hold())
+    }
+
     pub(crate) fn has_changed(&self) -> bool {
         self.has_changed
     }

@@ -29,15 +29,27 @@ pub(super) struct Listing {
     pass: Pass,
     /// Those VIPs of either pass whose unknown segments must not be forwarded yet.
     withheld: FxHashSet<IpAddr>,
+    /// Whether the next pass reports the stale handshakes.
+    seeks_stale: bool,
+    /// How many open connections the latest pass has found.
+    last_count: usize,
+}
+
+/// Some or all results of a pass.
+#[derive(Default)]
+pub(super) struct Part {
+    pub(super) open: Vec<Connection>,
+    /// The handshakes that no client completes. Another node may have accepted the same SYN.
+    pub(super) stale: Vec<Connection>,
 }
 
 #[derive(Default)]
 enum Pass {
     #[default]
     None,
-    Running(Task<io::Result<Vec<Connection>>>),
+    Running(Task<io::Result<Part>>),
     /// The connections that [`Listing::next`] has yet to return.
-    Listed(Vec<Connection>),
+    Listed(Part),
 }
 
 impl Listing {
@@ -53,29 +65,50 @@ impl Listing {
         self.waiting.insert(vip);
     }
 
+    /// Schedules a VIP, for a pass that also reports the stale handshakes.
+    pub(super) fn push_returned(&mut self, vip: IpAddr) {
+        self.waiting.insert(vip);
+        self.seeks_stale = true;
+    }
+
+    /// Whether all connections of the scheduled VIPs have been returned.
+    pub(super) fn is_complete(&self) -> bool {
+        self.waiting.is_empty() && matches!(self.pass, Pass::None)
+    }
+
+    pub(super) fn last_count(&self) -> usize {
+        self.last_count
+    }
+
     pub(super) fn withheld(&self) -> &FxHashSet<IpAddr> {
         &self.withheld
     }
 
     /// Waits for the next part of the list, which the caller must record at once. It may be empty. Cancel-safe.
-    pub(super) async fn next(&mut self) -> io::Result<Vec<Connection>> {
+    pub(super) async fn next(&mut self) -> io::Result<Part> {
         loop {
             match &mut self.pass {
                 Pass::None if self.waiting.is_empty() => return pending().await,
                 Pass::None => {
-                    let vips = take(&mut self.waiting);
-                    self.pass = Pass::Running(blocking::spawn_or_run(move || list_connections(&vips)));
+                    let (vips, seeks_stale) = (take(&mut self.waiting), take(&mut self.seeks_stale));
+                    self.pass =
+                        Pass::Running(blocking::spawn_or_run(move || list_connections(&vips, seeks_stale)));
                 }
                 Pass::Running(task) => {
                     let result = task.await;
                     self.pass = Pass::None;
-                    self.pass = Pass::Listed(result?);
+                    let listed = result?;
+                    self.last_count = listed.open.len();
+                    self.pass = Pass::Listed(listed);
                 }
-                Pass::Listed(connections) if connections.len() > CONNECTIONS_PER_PART => {
-                    return Ok(connections.split_off(connections.len() - CONNECTIONS_PER_PART));
+                Pass::Listed(listed) if listed.open.len() + listed.stale.len() > CONNECTIONS_PER_PART => {
+                    return Ok(Part {
+                        open: split_off_part(&mut listed.open),
+                        stale: split_off_part(&mut listed.stale),
+                    });
                 }
-                Pass::Listed(connections) => {
-                    let last_part = take(connections);
+                Pass::Listed(listed) => {
+                    let last_part = take(listed);
                     self.pass = Pass::None;
                     self.withheld.retain(|vip| self.waiting.contains(vip));
                     return Ok(last_part);
@@ -97,9 +130,23 @@ fn tcp_socket_count() -> Option<u64> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// Returns this node's open connections on `vips`. One that has both a socket and a NAT entry appears twice.
-fn list_connections(vips: &FxHashSet<IpAddr>) -> io::Result<Vec<Connection>> {
-    let mut connections: Vec<Connection> = sockets::list(vips)?.iter().map(Connection::from).collect();
-    connections.extend(conntrack::list(vips)?.iter().map(|translated| translated.connection));
-    Ok(connections)
+fn split_off_part(connections: &mut Vec<Connection>) -> Vec<Connection> {
+    connections.split_off(connections.len().saturating_sub(CONNECTIONS_PER_PART))
+}
+
+/// Returns this node's connections on `vips`. An open one that has both a socket and a NAT entry appears twice.
+fn list_connections(vips: &FxHashSet<IpAddr>, seeks_stale: bool) -> io::Result<Part> {
+    let mut open = Vec::new();
+    // The kernel may list a socket twice, but an element can be removed only once.
+    let mut stale = FxHashSet::default();
+    for socket in sockets::list(vips)? {
+        if !socket.is_handshake_overdue() {
+            open.push(Connection::from(&socket));
+        } else if seeks_stale {
+            stale.insert(Connection::from(&socket));
+        }
+    }
+
+    open.extend(conntrack::list(vips)?.iter().map(|translated| translated.connection));
+    Ok(Part { open, stale: stale.into_iter().collect() })
 }

@@ -8,7 +8,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_REPLACE};
 use netlink_packet_route::IpProtocol;
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteProtocol, RouteScope, RouteType,
@@ -90,11 +90,11 @@ impl RouteTable {
         check(requests.perform(rules.into_iter().map(DelRule), 0), Errno::ENOENT)
     }
 
-    /// Adds a route for `vip`, unless there is one.
+    /// Adds a route for `vip`, or changes the lifetime of the existing one.
     pub(super) fn add_route(self, requests: &mut Requests, vip: IpAddr, seconds: u32) -> io::Result<()> {
         let mut message = local_route(vip, self.number);
         message.attributes.extend(vip.is_ipv6().then_some(RouteAttribute::Expires(seconds)));
-        check([requests.perform_one(NewRoute(message), NLM_F_CREATE | NLM_F_EXCL)], Errno::EEXIST)
+        requests.perform_one(NewRoute(message), NLM_F_CREATE | NLM_F_REPLACE).map_err(io::Error::other)
     }
 
     pub(super) fn remove_route(self, requests: &mut Requests, vip: IpAddr) -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL};
+use netlink_packet_core::{NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
 use netlink_packet_route::address::{
     AddressAttribute, AddressFlags, AddressMessage, AddressScope, CacheInfo,
 };
@@ -27,6 +27,20 @@ const MARK: AddressFlags = AddressFlags::Deprecated.union(AddressFlags::Noprefix
 
 /// Adds `vip` to `lo` for a number of seconds. An address that is there already is left as it is.
 pub(super) fn add(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<()> {
+    match requests.perform_one(new_address(vip, seconds), NLM_F_CREATE | NLM_F_EXCL) {
+        Ok(()) => remove_kernel_route(requests, vip.into()),
+        Err(error) => check([Err(error)], Errno::EEXIST),
+    }
+}
+
+/// Changes the lifetime of an address that [`list`] has returned.
+pub(super) fn renew(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<()> {
+    requests.perform_one(new_address(vip, seconds), NLM_F_REPLACE).map_err(io::Error::other)?;
+    // The kernel adds the address again if it has just expired.
+    remove_kernel_route(requests, vip.into())
+}
+
+fn new_address(vip: Ipv4Addr, seconds: u32) -> RouteNetlinkMessage {
     // The preferred lifetime of 0 makes the address deprecated.
     let mut lifetimes = CacheInfo::default();
     lifetimes.ifa_valid = seconds;
@@ -34,11 +48,7 @@ pub(super) fn add(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::R
     message.header.scope = AddressScope::Host;
     message.attributes.push(AddressAttribute::Flags(AddressFlags::Noprefixroute));
     message.attributes.push(AddressAttribute::CacheInfo(lifetimes));
-
-    match requests.perform_one(RouteNetlinkMessage::NewAddress(message), NLM_F_CREATE | NLM_F_EXCL) {
-        Ok(()) => remove_kernel_route(requests, vip.into()),
-        Err(error) => check([Err(error)], Errno::EEXIST),
-    }
+    RouteNetlinkMessage::NewAddress(message)
 }
 
 /// Removes an address that [`list`] has returned.

@@ -75,7 +75,7 @@ impl Lro {
     }
 
     fn disable_all(&mut self, adapters: Vec<Adapter>, settings: &FirewallTable) -> Result<(), LroError> {
-        if let Some(adapter) = adapters.iter().find(|adapter| adapter.driver != SWITCHABLE_DRIVER) {
+        if let Some(adapter) = adapters.iter().find(|adapter| !adapter.is_switchable()) {
             return Err(LroError::Enabled(adapter.name.clone()));
         }
         for Adapter { name, .. } in adapters {
@@ -145,6 +145,18 @@ fn restore_recorded(name: &str, mut adapters: Vec<IfName>) -> io::Result<()> {
 struct Adapter {
     name: IfName,
     driver: String,
+}
+
+impl Adapter {
+    fn is_switchable(&self) -> bool {
+        self.driver == SWITCHABLE_DRIVER
+    }
+}
+
+/// Returns an adapter whose LRO would keep this node from forwarding segments on `interface`. It may block.
+pub fn adapter_with_fixed_lro(interface: IfIndex) -> Option<IfName> {
+    let adapters = adapters_with_lro(interface).ok()?;
+    adapters.into_iter().find(|adapter| !adapter.is_switchable()).map(|adapter| adapter.name)
 }
 
 /// Returns the adapters through which `interface` receives, and whose LRO is on and harmful.

@@ -19,12 +19,14 @@ mod segment_tap;
 mod signal_filter;
 mod signals;
 mod sockets;
+mod stale_syns;
 mod stalls;
 mod table;
+mod unanswered;
 
 pub use inspection::count_connections;
 pub use kept::KeptVips;
-pub use lro::restore_lro;
+pub use lro::{adapter_with_fixed_lro, restore_lro};
 pub use route_cache::RouteCache;
 pub(super) use rules::DrainRules;
 pub use rules::{DrainReport, RuleChange};

@@ -3,9 +3,13 @@
 //! A SYN or SYN-ACK makes a connection this node's own. The segments of any other connection are forwarded to the
 //! predecessor, which also gets a copy of each ICMP message about the path MTU. The VIPs are set elements that expire in the
 //! kernel.
+//!
+//! No rule can tell when a connection has ended. The rules therefore record each connection in two sets, and look in both.
+//! The sets are replaced by empty ones in turn, each after the open connections have been added to the other.
 
 use std::net::{IpAddr, SocketAddr};
 
+use rustc_hash::FxHashSet;
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
 use super::connection::Connection;
@@ -19,12 +23,15 @@ use crate::kernel::sys::ether_type;
 
 pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
-/// Limit on the connections that a node records for each address family. Forwarding stops when it is reached.
+/// Limit on the connections in one set. Forwarding stops when it is reached.
 pub(super) const MAX_CONNECTIONS: u32 = 1_000_000;
 
 /// The TTL or hop limit that marks a forwarded segment. Such a segment is never forwarded again, so none can circle
 /// between the nodes. The value leaves a few hops for DNAT, and is far below that of any client's segment.
 pub(super) const FORWARDED_TTL: u8 = 8;
+
+/// The rules refer to the sets by name, so all sets can have the same ID.
+const SET_ID: u32 = 1;
 
 const DESTINATION_MAC: u32 = 0;
 const SOURCE_MAC: u32 = 6;
@@ -34,8 +41,9 @@ const SOURCE_MAC: u32 = 6;
 pub(super) enum Set {
     /// The addresses and ports of virtual servers.
     Balanced,
-    /// This node's connections.
+    /// This node's connections. 2.0.0 knows only the first of the two sets.
     Own,
+    OwnCopy,
     /// The VIPs of which a connection could not be recorded. All their segments are accepted.
     Overflow,
     /// The VIPs whose unknown segments are dropped, because the predecessor is not known or has yet to confirm its drain, or
@@ -45,11 +53,17 @@ pub(super) enum Set {
     Predecessors,
 }
 
+/// The two sets of this node's connections.
+pub(super) const OWN_SETS: [Set; 2] = [Set::Own, Set::OwnCopy];
+/// The name of the set of all predecessors' MAC addresses.
+pub(super) const PREDECESSOR_MACS: &str = "predecessor_macs";
+
 impl Set {
     pub(super) fn name(self, family: Family) -> String {
         let name = match self {
             Self::Balanced => "virtual_servers",
             Self::Own => "own_connections",
+            Self::OwnCopy => "own_connections_copy",
             Self::Overflow => "overflow",
             Self::Unconfirmed => "unconfirmed",
             Self::Predecessors => "predecessors",
@@ -142,11 +156,20 @@ impl Layout {
             .append(length + 4, Header::Network, local, length)
             .append(2 * length + 4, Header::Transport, local_port, 2)
     }
+
+    /// Adds the packet's connection to both [`OWN_SETS`]. The rule does not match if one of them is full.
+    fn record(self, mut rule: Expressions, hook: NetdevHook) -> Expressions {
+        for set in OWN_SETS {
+            rule = self.load_connection(rule, hook).added_to(&set.name(self.family));
+        }
+        rule
+    }
 }
 
-/// Creates the empty sets that all interfaces share.
+/// Creates those of the sets that all interfaces share which do not exist.
 pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
-    let mut messages = Vec::new();
+    let mut messages =
+        vec![table.changing_set(SET_ID, PREDECESSOR_MACS, DataType::MAC_ADDRESS, SetKind::Expiring)];
     for family in FAMILIES {
         let address = Layout::of(family).address;
         let endpoint = DataType::concatenated(&[address, DataType::PORT]);
@@ -155,23 +178,34 @@ pub(super) fn sets(table: Table<'_, Netdev>) -> Vec<Message> {
         let definitions = [
             (Set::Balanced, endpoint, SetKind::Expiring),
             (Set::Own, connection, dynamic),
+            (Set::OwnCopy, connection, dynamic),
             (Set::Overflow, address, SetKind::Dynamic { size: u16::MAX.into() }),
             (Set::Unconfirmed, address, SetKind::Expiring),
             (Set::Predecessors, address, SetKind::ExpiringMap(DataType::MAC_ADDRESS)),
         ];
         for (set, key, kind) in definitions {
-            let id = messages.len() as u32 + 1;
-            messages.push(table.changing_set(id, &set.name(family), key, kind));
+            messages.push(table.changing_set(SET_ID, &set.name(family), key, kind));
         }
     }
     messages
 }
 
-/// Creates the sets and chains that sort the segments which arrive on `device`.
-pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
-    /// The sets are referred to by name, so they can share an ID that the other sets do not have.
-    const SET_ID: u32 = 100;
+/// Returns the name of the chain that sorts the segments of one address family which arrive on `device`.
+fn sorting_chain(family: Family, device: &str) -> String {
+    format!("{}_{device}", Layout::of(family).suffix)
+}
 
+fn egress_chain_name(device: &str) -> String {
+    format!("out_{device}")
+}
+
+/// Whether the rules of the chain with this name use the [`OWN_SETS`].
+pub(super) fn uses_own_sets(chain: &str) -> bool {
+    !chain.starts_with("in_")
+}
+
+/// Creates the sets and chains for the segments which arrive on `device`. [`sorting_rules`] must follow.
+pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
     let base = format!("in_{}", device.name);
     let mut messages = vec![table.device_chain(&base, NetdevHook::Ingress, device.name)];
     for family in FAMILIES {
@@ -179,10 +213,8 @@ pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Ve
         let vips = vips_set(family, device.name.as_str());
         messages.push(table.changing_set(SET_ID, &vips, layout.address, SetKind::Expiring));
 
-        let chain = format!("{}_{}", layout.suffix, device.name);
+        let chain = sorting_chain(family, device.name.as_str());
         messages.push(table.chain(&chain));
-        messages.extend(sorting_rules(family, device).iter().map(|rule| table.rule(&chain, rule)));
-
         let to_vip = layout.load_destination(layout.segments()).looked_up_in(&vips);
         messages.push(table.rule(&base, &to_vip.verdict(Verdict::Goto(&chain))));
         messages.push(table.rule(&base, &path_mtu_rule(family, device)));
@@ -190,27 +222,42 @@ pub(super) fn ingress_chains(table: Table<'_, Netdev>, device: Device<'_>) -> Ve
     messages
 }
 
-fn sorting_rules(family: Family, device: Device<'_>) -> [Expressions; 7] {
+/// Fills the empty chains that sort the segments which arrive on `device`.
+pub(super) fn sorting_rules(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
+    let mut messages = Vec::new();
+    for family in FAMILIES {
+        let chain = sorting_chain(family, device.name.as_str());
+        messages.extend(rules_of_family(family, device).iter().map(|rule| table.rule(&chain, rule)));
+    }
+    messages
+}
+
+fn rules_of_family(family: Family, device: Device<'_>) -> [Expressions; 9] {
     let layout = Layout::of(family);
     let name = |set: Set| set.name(family);
-    let vip = || layout.load_destination(layout.segments());
     let syn = || layout.segments().load(Header::Transport, TCP_FLAGS, 1).mask(&[SYN]).is(&[SYN]);
+    let connection = |rule| layout.load_connection(rule, NetdevHook::Ingress);
+    let endpoint = |rule| {
+        layout.load_destination(rule).append(layout.address.bytes, Header::Transport, TCP_DESTINATION_PORT, 2)
+    };
 
-    let own = layout.load_connection(layout.segments(), NetdevHook::Ingress).looked_up_in(&name(Set::Own));
-    let balanced = vip()
-        .append(layout.address.bytes, Header::Transport, TCP_DESTINATION_PORT, 2)
-        .looked_up_in(&name(Set::Balanced));
-    let recorded = layout.load_connection(syn(), NetdevHook::Ingress).added_to(&name(Set::Own));
+    // A switch that floods a frame for the predecessor also sends it here.
+    let flooded = on_ethernet(syn()).load(Header::Link, DESTINATION_MAC, 6).looked_up_in(PREDECESSOR_MACS);
+    let recorded = layout.record(endpoint(syn()).absent_from(&name(Set::Balanced)), NetdevHook::Ingress);
     let unrecorded = layout.load_destination(syn()).added_to(&name(Set::Overflow));
-    // A fragment without a TCP header matches neither `own` nor this.
-    let unknown =
-        || layout.load_connection(layout.segments(), NetdevHook::Ingress).absent_from(&name(Set::Own));
+    // A fragment without a TCP header matches neither a lookup nor this.
+    let unknown = || connection(layout.segments()).absent_from(&name(Set::Own));
     [
-        // Most segments match this rule, which spares them the other lookups.
-        own.verdict(Verdict::Accept),
-        vip().looked_up_in(&name(Set::Overflow)).verdict(Verdict::Accept),
-        balanced.verdict(Verdict::Accept),
-        recorded.verdict(Verdict::Accept),
+        flooded.verdict(Verdict::Accept),
+        // This precedes the lookups, because only the older set may have an earlier connection from the same port.
+        recorded.counter().verdict(Verdict::Accept),
+        connection(layout.segments()).looked_up_in(&name(Set::Own)).verdict(Verdict::Accept),
+        connection(layout.segments()).looked_up_in(&name(Set::OwnCopy)).verdict(Verdict::Accept),
+        layout
+            .load_destination(layout.segments())
+            .looked_up_in(&name(Set::Overflow))
+            .verdict(Verdict::Accept),
+        endpoint(layout.segments()).looked_up_in(&name(Set::Balanced)).verdict(Verdict::Accept),
         unrecorded.verdict(Verdict::Accept),
         layout.load_destination(unknown()).looked_up_in(&name(Set::Unconfirmed)).verdict(Verdict::Drop),
         address_to_predecessor(family, device, on_ethernet(unknown())).forward(),
@@ -256,22 +303,31 @@ fn address_to_predecessor(family: Family, device: Device<'_>, packets: Expressio
     marked.load_constant(&device.index.get().to_ne_bytes())
 }
 
-/// Creates the chain that makes a connection this node's own when it sends a segment other than a reset. A NAT gateway
-/// continues its predecessor's connections in that way, and must then receive the replies. It needs Linux 5.16.
-pub(super) fn egress_chain(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
-    let chain = format!("out_{}", device.name);
-    let mut messages = vec![table.device_chain(&chain, NetdevHook::Egress, device.name)];
+/// Creates the chain for [`egress_rules`]. It needs Linux 5.16.
+pub(super) fn egress_chain(table: Table<'_, Netdev>, device: Device<'_>) -> Message {
+    table.device_chain(&egress_chain_name(device.name.as_str()), NetdevHook::Egress, device.name)
+}
+
+/// Makes a connection this node's own when it sends a segment of it. A NAT gateway continues its predecessor's connections
+/// in that way, and must then receive the replies. A reset does not count, and neither does the answer to a stale SYN.
+pub(super) fn egress_rules(table: Table<'_, Netdev>, device: Device<'_>) -> Vec<Message> {
+    let chain = egress_chain_name(device.name.as_str());
+    let mut messages = Vec::new();
     for family in FAMILIES {
         let layout = Layout::of(family);
         let from_vip = layout
             .segments()
             .load(Header::Network, layout.source, layout.address.bytes)
             .looked_up_in(&vips_set(family, device.name.as_str()));
-        let sent = from_vip.load(Header::Transport, TCP_FLAGS, 1).mask(&[RST]).is(&[0]);
-        let recorded = layout.load_connection(sent, NetdevHook::Egress).added_to(&Set::Own.name(family));
-        messages.push(table.rule(&chain, &recorded));
+        let sent = from_vip.load(Header::Transport, TCP_FLAGS, 1).mask(&[RST | SYN]).is(&[0]);
+        messages.push(table.rule(&chain, &layout.record(sent, NetdevHook::Egress)));
     }
     messages
+}
+
+/// Whether `chains` has the [`egress_chain`] of `device`.
+pub(super) fn has_egress_chain(chains: &FxHashSet<String>, device: Device<'_>) -> bool {
+    chains.contains(&egress_chain_name(device.name.as_str()))
 }
 
 pub(super) fn address_key(address: IpAddr) -> Vec<u8> {

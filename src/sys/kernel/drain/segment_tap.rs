@@ -1,4 +1,5 @@
-//! The packet socket on which a draining node sees the segments that the new master forwards, ahead of its own firewall.
+//! The packet socket that shows forwarded segments: to the new master as it sends them, and to a draining node ahead of its
+//! own firewall.
 
 use std::io::{self, IoSliceMut};
 use std::os::fd::AsRawFd;
@@ -22,23 +23,26 @@ const IPV4_TTL: u32 = 8;
 const IPV6_HOP_LIMIT: u32 = 7;
 /// Enough for an IPv4 header with options, and a TCP header without.
 const CAPTURE_LENGTH: usize = 80;
-/// Passes the IP packets for this host that have the TTL of a forwarded segment.
-const FILTER: [SockFilter; 11] = [
-    load_metadata(libc::SKF_AD_PKTTYPE),
-    operation(IF_EQUAL, 0, 8, libc::PACKET_HOST as u32),
-    load_metadata(libc::SKF_AD_PROTOCOL),
-    operation(IF_EQUAL, 0, 2, libc::ETH_P_IP as u32),
-    step(LOAD_BYTE, IPV4_TTL),
-    operation(IF_EQUAL, 3, 4, FORWARDED_TTL as u32),
-    operation(IF_EQUAL, 0, 3, libc::ETH_P_IPV6 as u32),
-    step(LOAD_BYTE, IPV6_HOP_LIMIT),
-    operation(IF_EQUAL, 0, 1, FORWARDED_TTL as u32),
-    pass_first(CAPTURE_LENGTH as u32),
-    DROP,
-];
 /// These limit the cost on a busy host, where the kernel drops the excess without copying it.
 const RECEIVE_BUFFER: usize = 2 << 20;
 const MAX_PACKETS_PER_READ: usize = 5000;
+
+/// Returns the filter for the IP packets of `packet_type` that have the TTL of a forwarded segment.
+fn filter(packet_type: u8) -> [SockFilter; 11] {
+    [
+        load_metadata(libc::SKF_AD_PKTTYPE),
+        operation(IF_EQUAL, 0, 8, packet_type.into()),
+        load_metadata(libc::SKF_AD_PROTOCOL),
+        operation(IF_EQUAL, 0, 2, libc::ETH_P_IP as u32),
+        step(LOAD_BYTE, IPV4_TTL),
+        operation(IF_EQUAL, 3, 4, FORWARDED_TTL as u32),
+        operation(IF_EQUAL, 0, 3, libc::ETH_P_IPV6 as u32),
+        step(LOAD_BYTE, IPV6_HOP_LIMIT),
+        operation(IF_EQUAL, 0, 1, FORWARDED_TTL as u32),
+        pass_first(CAPTURE_LENGTH as u32),
+        DROP,
+    ]
+}
 
 /// A segment, with where and when it has arrived.
 #[derive(Clone, Copy, Debug)]
@@ -54,10 +58,22 @@ pub(super) struct Arrival {
 pub(super) struct SegmentTap(Socket);
 
 impl SegmentTap {
-    pub(super) fn open() -> io::Result<Self> {
+    /// Shows the segments that arrive for this host.
+    pub(super) fn open_incoming() -> io::Result<Self> {
+        Self::open(libc::PACKET_HOST)
+    }
+
+    /// Shows the segments that this host forwards.
+    pub(super) fn open_outgoing() -> io::Result<Self> {
+        Self::open(libc::PACKET_OUTGOING)
+    }
+
+    fn open(packet_type: u8) -> io::Result<Self> {
         let socket = Socket::new(Domain::PACKET, Type::DGRAM.nonblocking(), None)?;
-        ignore_outgoing(&socket)?;
-        socket.attach_filter(&FILTER)?;
+        if packet_type != libc::PACKET_OUTGOING {
+            ignore_outgoing(&socket)?;
+        }
+        socket.attach_filter(&filter(packet_type))?;
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
         enlarge_receive_buffer(&socket, RECEIVE_BUFFER)?;
         socket.bind(&capture_address(None))?;

@@ -38,17 +38,17 @@ struct State {
 }
 
 impl StallWatch {
-    /// Resets the connections of `targets` that hang, and adds the reasons to their `counts`. `has_virtual_routing` is set
-    /// if any instance has virtual routes or rules, which the replies of another instance may have used.
+    /// Resets the connections of `targets` that hang, and adds the reasons to their `counts`. `may_change_routing` is set
+    /// if any instance has virtual routes, virtual rules or notify scripts, which may have changed the route of the replies.
     pub fn examine(
         &self,
         targets: &[CountTarget],
-        has_virtual_routing: bool,
+        may_change_routing: bool,
         routes: &RouteCache,
         counts: &mut [ConnectionCount],
     ) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let warnings = state.examine(targets, has_virtual_routing, routes).unwrap_or_else(|error| {
+        let warnings = state.examine(targets, may_change_routing, routes).unwrap_or_else(|error| {
             if !std::mem::replace(&mut state.has_failed, true) {
                 warn!("cannot observe the drained TCP connections, so one that hangs is not reset: {error}");
             }
@@ -70,7 +70,7 @@ impl State {
     fn examine(
         &mut self,
         targets: &[CountTarget],
-        has_virtual_routing: bool,
+        may_change_routing: bool,
         routes: &RouteCache,
     ) -> io::Result<FxHashMap<IpAddr, DrainWarning>> {
         let observer = match &mut self.observer {
@@ -87,7 +87,7 @@ impl State {
         let mut kernel = Kernel { lookups: Lookups::new(routes.take()?)?, sockets: Requests::new()? };
         observer.record_working_routes(&mut kernel.lookups);
         for connection in retransmitting {
-            if let Some(warning) = observer.reset_if_hanging(connection, has_virtual_routing, &mut kernel) {
+            if let Some(warning) = observer.reset_if_hanging(connection, may_change_routing, &mut kernel) {
                 warnings.entry(connection.local.ip()).or_insert(warning);
             }
         }
@@ -132,7 +132,11 @@ struct SocketSample {
 
 impl Observer {
     fn open() -> io::Result<Self> {
-        Ok(Self { tap: SegmentTap::open()?, vips: FxHashMap::default(), connections: FxHashMap::default() })
+        Ok(Self {
+            tap: SegmentTap::open_incoming()?,
+            vips: FxHashMap::default(),
+            connections: FxHashMap::default(),
+        })
     }
 
     fn set_targets(&mut self, targets: &[CountTarget]) {
@@ -211,7 +215,7 @@ impl Observer {
     fn reset_if_hanging(
         &mut self,
         connection: Connection,
-        has_virtual_routing: bool,
+        may_change_routing: bool,
         kernel: &mut Kernel,
     ) -> Option<DrainWarning> {
         let vip = self.vips.get(&connection.local.ip())?;
@@ -228,7 +232,7 @@ impl Observer {
             observed.warning = if is_dropped {
                 Some(DrainWarning::Filtered(connection.local))
             } else {
-                vip.dead_route(connection, has_virtual_routing, &mut kernel.lookups)
+                vip.dead_route(connection, may_change_routing, &mut kernel.lookups)
             };
         }
         let warning = observed.warning?;
@@ -248,11 +252,11 @@ impl ObservedVip {
     fn dead_route(
         &self,
         connection: Connection,
-        has_virtual_routing: bool,
+        may_change_routing: bool,
         lookups: &mut Lookups,
     ) -> Option<DrainWarning> {
         let (vip, client) = (connection.local.ip(), connection.remote.ip());
-        if !has_virtual_routing && !self.target.is_routed_by_master(client) {
+        if !may_change_routing && !self.target.is_routed_by_master(client) {
             return None;
         }
         let path = reply_path(connection, lookups);

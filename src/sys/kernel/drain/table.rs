@@ -15,14 +15,18 @@ use vrrpd_proto::drain::{DrainTarget, KernelSupport, RequestId, SavedDrain};
 use vrrpd_proto::engine::InstanceId;
 
 use super::connection::Connection;
-use super::ruleset::{self, Device, FAMILIES, Set, parse_address, vips_set};
+use super::listing::Part;
+use super::ruleset::{self, Device, FAMILIES, OWN_SETS, PREDECESSOR_MACS, Set, parse_address, vips_set};
 use crate::kernel::nftables::{
-    Element, Member, Message, Netdev, Table, Transactions, list_chains, list_elements, may_have_tables,
+    Element, Member, Message, Netdev, Table, Transactions, counted_packets, list_chains, list_elements,
+    may_have_tables,
 };
 use crate::kernel::now;
 
 /// For how much longer a VIP's connections are recorded than its segments are sorted.
 const RECORDING_MARGIN: Duration = Duration::from_secs(2);
+/// Limit on the time from the start of [`DrainTable::prepare`] to [`DrainTable::set_policies`].
+const MAX_PREPARATION_TIME: Duration = Duration::from_secs(10);
 /// Number of connections that one transaction removes, which must fit the socket's send buffer.
 const CONNECTIONS_PER_TRANSACTION: usize = 20_000;
 
@@ -62,6 +66,26 @@ impl Policies {
         let forwarding = self.forwarding.values().map(|one| &*one.target);
         prepared.chain(forwarding)
     }
+
+    /// Returns each interface of the targets once.
+    fn devices(&self) -> Vec<Device<'_>> {
+        let mut devices: Vec<Device<'_>> = Vec::new();
+        for target in self.targets() {
+            if devices.iter().all(|device| device.name != target.interface_name()) {
+                devices.push(Device {
+                    name: target.interface_name(),
+                    index: target.interface(),
+                    mac: target.mac(),
+                });
+            }
+        }
+        devices
+    }
+
+    /// Iterates over the VIPs whose segments are forwarded or withheld.
+    pub(super) fn vips(&self) -> impl Iterator<Item = IpAddr> {
+        self.forwarding.values().flat_map(|forwarding| forwarding.target.vips()).copied()
+    }
 }
 
 /// A netlink socket for the table.
@@ -70,6 +94,10 @@ pub(super) struct DrainTable {
     kernel: Transactions,
     /// The names of the interfaces that have chains, as of the last [`Self::prepare`].
     devices: FxHashSet<String>,
+    /// Those of them whose rules this process has written, and has not removed again.
+    sorted_devices: FxHashSet<String>,
+    /// The index in [`OWN_SETS`] of the set that is replaced next.
+    older_set: usize,
     /// The VIPs whose connections have been recorded since the table was created. `None` if an earlier process did that.
     used_vips: Option<FxHashSet<IpAddr>>,
     /// Whether [`Self::prepare`] has been called.
@@ -83,6 +111,8 @@ impl DrainTable {
             name: table_name(settings),
             kernel,
             devices: FxHashSet::default(),
+            sorted_devices: FxHashSet::default(),
+            older_set: 0,
             used_vips: None,
             has_prepared: false,
         })
@@ -104,8 +134,10 @@ impl DrainTable {
         let mut messages = vec![table.create()];
         messages.extend(ruleset::sets(table));
         messages.extend(ruleset::ingress_chains(table, device));
+        messages.extend(ruleset::sorting_rules(table, device));
         let mut with_egress = messages.clone();
-        with_egress.extend(ruleset::egress_chain(table, device));
+        with_egress.push(ruleset::egress_chain(table, device));
+        with_egress.extend(ruleset::egress_rules(table, device));
         if self.kernel.check(&with_egress).is_ok() {
             return Ok(KernelSupport::Full);
         }
@@ -127,28 +159,33 @@ impl DrainTable {
     }
 
     /// Creates what is missing of the table, and begins to record the connections of the VIPs that are to be forwarded.
-    /// Returns the VIPs whose existing connections the caller must add.
-    pub(super) fn prepare(&mut self, policies: &Policies) -> io::Result<FxHashSet<IpAddr>> {
-        let mut messages = Vec::new();
-        let mut recorded = FxHashSet::default();
+    /// What it has recorded of the `outdated` VIPs is discarded. Returns the VIPs whose existing connections the caller
+    /// must add.
+    pub(super) fn prepare(
+        &mut self,
+        policies: &Policies,
+        outdated: &FxHashSet<IpAddr>,
+    ) -> io::Result<FxHashSet<IpAddr>> {
         let exists = self.exists();
+        let mut chains = FxHashSet::default();
+        let mut recorded = FxHashSet::default();
+        self.devices.clear();
         if exists {
-            self.devices = self.list_devices()?;
+            chains = self.list_chains()?;
             recorded = self.recorded_vips()?;
+        } else {
+            self.sorted_devices.clear();
         }
 
-        let mut new_vips = FxHashSet::default();
-        for Forwarding { target, .. } in policies.forwarding.values() {
-            new_vips.extend(target.vips().iter().filter(|vip| !recorded.contains(vip)));
-        }
+        // Their own segments would be forwarded until they have been listed again.
+        let outdated: Vec<IpAddr> = outdated.iter().copied().filter(|vip| recorded.remove(vip)).collect();
+        self.withhold(&outdated)?;
+        let mut new_vips: FxHashSet<IpAddr> = policies.vips().filter(|vip| !recorded.contains(vip)).collect();
 
         // A client may have reused the port of an earlier connection for the predecessor.
-        let has_old_connections = new_vips.iter().any(|vip| self.has_used(*vip));
-        if !exists || (has_old_connections && recorded.is_empty()) {
-            messages.extend(exists.then(|| self.table().delete()));
-            messages.push(self.table().create());
-            messages.extend(ruleset::sets(self.table()));
-            self.devices.clear();
+        let has_old_connections = exists && new_vips.iter().any(|vip| self.has_used(*vip));
+        let replaces_sets = has_old_connections && recorded.is_empty();
+        if replaces_sets || !exists {
             self.used_vips = Some(FxHashSet::default());
         } else if has_old_connections {
             self.remove_connections(&new_vips)?;
@@ -157,14 +194,20 @@ impl DrainTable {
             used.extend(&new_vips);
         }
 
-        let mut new_devices = Vec::new();
-        for target in policies.targets() {
-            let device =
-                Device { name: target.interface_name(), index: target.interface(), mac: target.mac() };
-            if self.devices.insert(device.name.to_string()) {
+        let mut messages = Vec::new();
+        let mut new_devices = policies.devices();
+        new_devices.retain(|device| !self.devices.contains(device.name.as_str()));
+        let is_sorted = |device: &Device<'_>| self.sorted_devices.contains(device.name.as_str());
+        if replaces_sets || !policies.devices().iter().all(is_sorted) {
+            // The table of 2.0.0 lacks some sets.
+            messages.push(self.table().create());
+            messages.extend(ruleset::sets(self.table()));
+            for &device in &new_devices {
                 messages.extend(ruleset::ingress_chains(self.table(), device));
-                new_devices.push(device);
+                self.devices.insert(device.name.to_string());
             }
+            let replaced: &[Set] = if replaces_sets { &[Set::Own, Set::OwnCopy, Set::Overflow] } else { &[] };
+            messages.extend(self.rewrite_rules(policies, &chains, replaced));
         }
 
         for Forwarding { target, until, .. } in policies.forwarding.values() {
@@ -175,7 +218,9 @@ impl DrainTable {
         self.commit(&messages)?;
 
         for device in new_devices {
-            if let Err(error) = self.commit(&ruleset::egress_chain(self.table(), device)) {
+            let mut messages = vec![ruleset::egress_chain(self.table(), device)];
+            messages.extend(ruleset::egress_rules(self.table(), device));
+            if let Err(error) = self.commit(&messages) {
                 debug!(%error, "the kernel has no egress hook, so only a SYN or SYN-ACK marks a connection as own");
             }
         }
@@ -187,6 +232,61 @@ impl DrainTable {
         Ok(new_vips)
     }
 
+    /// Drops the unknown segments for `vips`, until [`Self::set_policies`].
+    fn withhold(&mut self, vips: &[IpAddr]) -> io::Result<()> {
+        let mut messages = Vec::new();
+        for &vip in vips {
+            let set = Set::Unconfirmed.name(Family::of(vip));
+            messages.extend(self.add(&set, ruleset::address_key(vip).into(), now() + MAX_PREPARATION_TIME));
+        }
+        self.commit(&messages)
+    }
+
+    /// Returns the messages that write the rules again, and replace some sets by empty ones. The kernel deletes only a
+    /// set that no rule uses. `chains` has the names of the existing chains.
+    fn rewrite_rules(
+        &mut self,
+        policies: &Policies,
+        chains: &FxHashSet<String>,
+        replaced: &[Set],
+    ) -> Vec<Message> {
+        let table = self.table();
+        let mut messages = Vec::new();
+        for chain in chains.iter().filter(|chain| ruleset::uses_own_sets(chain)) {
+            messages.push(table.flush_chain(chain));
+        }
+
+        if !replaced.is_empty() {
+            for family in FAMILIES {
+                messages.extend(replaced.iter().map(|set| table.delete_set(&set.name(family))));
+            }
+            messages.extend(ruleset::sets(table));
+        }
+
+        let devices = policies.devices();
+        for &device in &devices {
+            messages.extend(ruleset::sorting_rules(table, device));
+            if ruleset::has_egress_chain(chains, device) {
+                messages.extend(ruleset::egress_rules(table, device));
+            }
+        }
+        self.sorted_devices = devices.iter().map(|device| device.name.to_string()).collect();
+        messages
+    }
+
+    /// Returns how many connections the rules have recorded since a set was last replaced.
+    pub(super) fn new_connections(&self) -> io::Result<u64> {
+        counted_packets(self.table())
+    }
+
+    /// Forgets the connections that ended before the previous call. All open ones must just have been added.
+    pub(super) fn replace_older_set(&mut self, policies: &Policies) -> io::Result<()> {
+        let chains = self.list_chains()?;
+        let messages = self.rewrite_rules(policies, &chains, &[OWN_SETS[self.older_set]]);
+        self.older_set = 1 - self.older_set;
+        self.commit(&messages)
+    }
+
     fn has_used(&self, vip: IpAddr) -> bool {
         self.used_vips.as_ref().is_none_or(|used| used.contains(&vip))
     }
@@ -195,9 +295,11 @@ impl DrainTable {
     fn remove_connections(&mut self, vips: &FxHashSet<IpAddr>) -> io::Result<()> {
         for family in FAMILIES {
             let is_selected = |vip: Option<IpAddr>| vip.is_some_and(|vip| vips.contains(&vip));
-            self.remove_elements(&Set::Own.name(family), |key| {
-                is_selected(ruleset::parse_local_address(key))
-            })?;
+            for set in OWN_SETS {
+                self.remove_elements(&set.name(family), |key| {
+                    is_selected(ruleset::parse_local_address(key))
+                })?;
+            }
             self.remove_elements(&Set::Overflow.name(family), |key| is_selected(parse_address(key)))?;
         }
         Ok(())
@@ -216,14 +318,18 @@ impl DrainTable {
         Ok(())
     }
 
-    /// Records connections that began before [`Self::prepare`], in one transaction.
-    pub(super) fn add_connections(&mut self, connections: &[Connection]) -> io::Result<()> {
+    /// Records the open connections of `part`, and forgets the stale ones, in one transaction.
+    pub(super) fn update_connections(&mut self, part: &Part) -> io::Result<()> {
         let mut messages = Vec::new();
         for family in FAMILIES {
-            let of_family =
-                connections.iter().filter(|connection| Family::of(connection.local.ip()) == family);
-            let members: Vec<Member> = of_family.map(|one| ruleset::connection_key(one).into()).collect();
-            messages.extend(self.table().add(&Set::Own.name(family), &members));
+            let (open, stale) = (members(&part.open, family), members(&part.stale, family));
+            for set in OWN_SETS {
+                let set = set.name(family);
+                messages.extend(self.table().add(&set, &open));
+                // The kernel rejects the removal of a missing element.
+                messages.extend(self.table().add(&set, &stale));
+                messages.extend(self.table().remove(&set, &stale));
+            }
         }
         self.commit(&messages)
     }
@@ -235,7 +341,7 @@ impl DrainTable {
         policies: &Policies,
         withheld: &FxHashSet<IpAddr>,
     ) -> io::Result<()> {
-        let mut messages = Vec::new();
+        let mut messages = vec![self.table().flush(PREDECESSOR_MACS)];
         for family in FAMILIES {
             for set in [Set::Balanced, Set::Unconfirmed, Set::Predecessors] {
                 messages.push(self.table().flush(&set.name(family)));
@@ -258,6 +364,9 @@ impl DrainTable {
                     let set = Set::Unconfirmed.name(Family::of(vip));
                     messages.extend(self.add(&set, ruleset::address_key(vip).into(), *until));
                 }
+            }
+            if let Some(to) = to.filter(|to| !target.receives_for(*to)) {
+                messages.extend(self.add(PREDECESSOR_MACS, to.0.to_vec().into(), *until));
             }
             for &server in target.balanced() {
                 let set = Set::Balanced.name(Family::of(server.ip()));
@@ -312,15 +421,22 @@ impl DrainTable {
         Ok(elements)
     }
 
-    fn list_devices(&self) -> io::Result<FxHashSet<String>> {
+    /// Returns the names of the table's chains, and updates the names of their interfaces.
+    fn list_chains(&mut self) -> io::Result<FxHashSet<String>> {
         let mut chains = list_chains()?;
         chains.retain(|chain| chain.table == self.name && i32::from(chain.family) == libc::NFPROTO_NETDEV);
-        Ok(chains.into_iter().filter_map(|chain| chain.base?.device).collect())
+        self.devices = chains.iter().filter_map(|chain| chain.base.as_ref()?.device.clone()).collect();
+        Ok(chains.into_iter().map(|chain| chain.name).collect())
     }
 
     fn commit(&mut self, messages: &[Message]) -> io::Result<()> {
         self.kernel.commit(messages).map_err(io::Error::other)
     }
+}
+
+fn members(connections: &[Connection], family: Family) -> Vec<Member> {
+    let of_family = connections.iter().filter(|connection| Family::of(connection.local.ip()) == family);
+    of_family.map(|connection| ruleset::connection_key(connection).into()).collect()
 }
 
 fn table_name(settings: &FirewallTable) -> String {

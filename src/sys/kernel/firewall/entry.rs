@@ -48,6 +48,8 @@ pub(super) enum Entry {
     HandedOver(IpAddr),
     /// A virtual IP whose service may hang, so that the kernel must not accept connections for it.
     Failing(IpAddr),
+    /// A virtual IP that has just returned to this node, whose kernel must not reset another node's connections.
+    Returned(IpAddr),
 }
 
 impl From<&InterfaceAddress> for Entry {
@@ -66,9 +68,10 @@ impl Entry {
     pub(super) fn family(&self) -> Family {
         match self {
             Self::V4(_) => Family::V4,
-            Self::Leaving(address) | Self::HandedOver(address) | Self::Failing(address) => {
-                Family::of(*address)
-            }
+            Self::Leaving(address)
+            | Self::HandedOver(address)
+            | Self::Failing(address)
+            | Self::Returned(address) => Family::of(*address),
             Self::Reports(family, ..) => *family,
             Self::V6(_) | Self::LinkLocal(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => {
                 Family::V6
@@ -81,7 +84,7 @@ impl Entry {
             Self::V4(_) | Self::V6(_) | Self::LinkLocal(..) => Part::Addresses,
             Self::Reports(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => Part::Vmacs,
             Self::Leaving(_) => Part::Leaving,
-            Self::HandedOver(_) | Self::Failing(_) => Part::Refusals,
+            Self::HandedOver(_) | Self::Failing(_) | Self::Returned(_) => Part::Refusals,
         }
     }
 }

@@ -83,6 +83,7 @@ fn member(entry: &Entry) -> (&'static str, Member) {
         Entry::Leaving(address) => (leaving::ADDRESSES, octets(*address).into()),
         Entry::HandedOver(address) => (refusals::ADDRESSES, octets(*address).into()),
         Entry::Failing(address) => (refusals::FAILING_ADDRESSES, octets(*address).into()),
+        Entry::Returned(address) => (refusals::RETURNED_ADDRESSES, octets(*address).into()),
         Entry::LinkLocal(address, interface) => {
             (LINK_LOCAL, [&address.octets()[..], &interface.get().to_ne_bytes()].concat().into())
         }

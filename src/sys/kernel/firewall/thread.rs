@@ -146,6 +146,7 @@ impl Thread {
                     // been replaced.
                     let sweeps = batch.iter().any(|change| matches!(change, Change::Sweep));
                     for change in batch { self.apply(change); }
+                    self.follow_returned_vips();
                     self.apply_tables();
                     if sweeps {
                         self.tables.sweep();
@@ -154,13 +155,14 @@ impl Thread {
                     self.drains.apply().await;
                     self.drains.restore_lro();
                     self.progress.send_modify(|progress| progress.done += 1);
+                    self.drains.follow_unanswered();
                     if self.drains.disable_lro() {
                         self.progress.send_modify(|_| {});
                     }
                 }
                 removal = or_pending(removal) => self.handle_removal(removal),
                 () = or_pending(drain_check) => {
-                    self.drains.check().await;
+                    self.drains.run_timers().await;
                     self.progress.send_modify(|_| {});
                 }
                 () = or_pending(retry) => {
@@ -174,7 +176,20 @@ impl Thread {
                     self.progress.send_modify(|_| {});
                 }
             }
+            if self.follow_returned_vips() {
+                self.apply_tables();
+            }
         }
+    }
+
+    /// Makes the tables drop the resets from the VIPs that have just returned. Returns whether those VIPs have changed.
+    fn follow_returned_vips(&mut self) -> bool {
+        let Some(vips) = self.drains.take_returned_vips() else { return false };
+        self.tables.wanted.unwant_all(&Owner::StaleSyns);
+        for vip in vips {
+            self.tables.wanted.want(Entry::Returned(vip), &Owner::StaleSyns);
+        }
+        true
     }
 
     fn apply(&mut self, change: Change) {

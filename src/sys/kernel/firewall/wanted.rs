@@ -19,6 +19,8 @@ pub(super) enum Owner {
     Drain(InstanceId),
     /// The reset of TCP connections on VIPs that are leaving.
     Reset,
+    /// The wait for the stale handshakes of a master that has had a hiccup.
+    StaleSyns,
 }
 
 /// The desired elements of the nftables sets, each with the instances or VMAC that need it, and the changes

@@ -16,7 +16,10 @@ const DELETE_TABLE: u16 = 2;
 const NEW_CHAIN: u16 = 3;
 pub(super) const GET_CHAIN: u16 = 4;
 const NEW_RULE: u16 = 6;
+const GET_RULE: u16 = 7;
+const DELETE_RULES: u16 = 8;
 const NEW_SET: u16 = 9;
+const DELETE_SET: u16 = 11;
 const NEW_ELEMENTS: u16 = 12;
 const GET_ELEMENTS: u16 = 13;
 const DELETE_ELEMENTS: u16 = 14;
@@ -268,6 +271,21 @@ impl<F: TableFamily> Table<'_, F> {
     /// Removes all elements from a set.
     pub(crate) fn flush(self, set: &str) -> Message {
         self.message(DELETE_ELEMENTS, 0, self.named().text(nfta::SET_ELEM_LIST_SET, set))
+    }
+
+    /// Deletes a set that no rule uses. For a large set, that is much cheaper than [`Self::flush`].
+    pub(crate) fn delete_set(self, set: &str) -> Message {
+        self.message(DELETE_SET, 0, self.named().text(nfta::SET_NAME, set))
+    }
+
+    /// Removes all rules from a chain.
+    pub(crate) fn flush_chain(self, chain: &str) -> Message {
+        self.message(DELETE_RULES, 0, self.named().text(nfta::RULE_CHAIN, chain))
+    }
+
+    /// Queries the rules of the table.
+    pub(super) fn get_rules(self) -> Message {
+        self.message(GET_RULE, 0, self.named())
     }
 
     /// Queries the elements of a set.

@@ -2,6 +2,7 @@
 //! removals by other processes.
 
 mod chains;
+mod counters;
 mod elements;
 mod expression;
 pub(super) mod fields;
@@ -12,6 +13,7 @@ mod notifications;
 mod transaction;
 
 pub(crate) use chains::{BaseChain, ListedChain, list_chains};
+pub(super) use counters::counted_packets;
 pub(super) use elements::{Element, list_elements};
 pub(super) use expression::{Expressions, Header, Meta, Verdict};
 pub(super) use message::{DataType, Hook, Member, Message, Netdev, NetdevHook, SetKind, Table};

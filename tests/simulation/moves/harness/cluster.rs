@@ -271,6 +271,10 @@ impl Cluster {
         self.lan.observer.drain_scripts()
     }
 
+    pub(crate) fn is_draining(&self, node: usize) -> bool {
+        self.lan.hosts()[node].has_drain_state() && !self.holders().contains(&node)
+    }
+
     pub(crate) fn admin_state(&self, node: usize) -> AdminState {
         let states = self.lan.hosts()[node].admin_states().iter();
         states.map(|(_, admin)| admin.state).max().unwrap_or_default()

@@ -10,7 +10,7 @@ use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use vrrpd_model::units::Instant;
-use vrrpd_proto::drain::DrainAction;
+use vrrpd_proto::drain::{DrainAction, ForwardRules};
 use vrrpd_proto::engine::Action;
 use vrrpd_simulate::lan::Step;
 
@@ -99,10 +99,8 @@ fn in_fixed_order(actions: &[Action]) -> Vec<&Action> {
 /// Describes what an action does on the host. It omits what only matches a request with its result.
 fn describe(action: &Action) -> String {
     match action {
-        Action::Drain(id, DrainAction::Forward { target, to, is_resumed, until, was_draining, .. }) => {
-            format!(
-                "{id:?} forward {target:?} to {to} until {until}, resumed {is_resumed}, draining {was_draining}"
-            )
+        Action::Drain(id, DrainAction::Forward(ForwardRules { target, to, until, start, .. })) => {
+            format!("{id:?} forward {target:?} to {to} until {until} after {start:?}")
         }
         Action::Drain(id, DrainAction::Withhold { target, until, .. }) => {
             format!("{id:?} withhold {target:?} until {until}")

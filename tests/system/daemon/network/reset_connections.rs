@@ -22,6 +22,19 @@ fn start_master(lab: &Lab, protocol: Protocol, lines: &[&str]) -> Node {
     node
 }
 
+#[test]
+fn a_master_without_a_link_keeps_its_connections_for_the_return_of_the_vip() {
+    let (lab, protocol) = (Lab::new(1), Protocol::V3);
+    let master = start_master(&lab, protocol, &[KEYWORD]);
+    let mut connection = Connection::open(&lab, &listen(&master, "::"), protocol.bare_vip());
+
+    master.host().unplug();
+    lab.wait(LIMIT, "the VIP is removed", || !master.has_address(protocol.vip()));
+    master.host().plug();
+    lab.wait(LIMIT, "the VIP has returned", || master.has_address(protocol.vip()));
+    connection.assert_works();
+}
+
 /// Tests that run alone, because the daemon stops resetting after 250 ms, or because they need a guest.
 mod exclusive {
     use super::*;

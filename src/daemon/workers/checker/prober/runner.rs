@@ -193,9 +193,10 @@ impl Runner {
 
     fn finish(&mut self, run: ProbeRun, outcome: RunOutcome) {
         let now = kernel::now();
-        let cause = match outcome {
-            RunOutcome::Passed => None,
-            RunOutcome::Failed(cause, _) => Some(cause),
+        let result = match outcome {
+            RunOutcome::Passed => RunResult::of_probes(now, None),
+            RunOutcome::Refused(cause) => RunResult::of_refusal(now, cause),
+            RunOutcome::Failed(cause, _) => RunResult::of_probes(now, Some(cause)),
             RunOutcome::Client { failure, flows } => {
                 if self.client_probes.contains_key(&run.key) {
                     let ended = ClientRun { began: run.started(), failure, flows };
@@ -212,10 +213,10 @@ impl Runner {
             }
         };
         if let Some(check) = self.checks.get_mut(&run.key)
-            && self.schedule.finish(now, run, cause.is_none())
+            && self.schedule.finish(now, run, result.is_success())
         {
-            check.has_failed = cause.is_some();
-            self.publisher.publish(run.key, ProbeReport::Check(RunResult::of_probes(now, cause)));
+            check.has_failed = !result.is_success();
+            self.publisher.publish(run.key, ProbeReport::Check(result));
         }
     }
 }

@@ -7,7 +7,7 @@ use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
 use super::{at, backup, handle, ip, link, model, multicast, on_eth0, receive_advert, started, states};
-use crate::drain::{AdvertSender, DrainAction, DrainEvent, KernelSupport};
+use crate::drain::{AdvertSender, DrainAction, DrainEvent, ForwardRules, KernelSupport};
 use crate::engine::{Action, Engine, Event};
 use crate::packet::Datagram;
 use crate::track::Link;
@@ -15,7 +15,7 @@ use crate::vrrp::State;
 
 fn stops_forwarding(engine: &mut Engine, milliseconds: u64) -> bool {
     let actions = handle(engine, milliseconds, Event::Due);
-    actions.iter().any(|action| matches!(action, Action::Drain(_, DrainAction::StopForwarding)))
+    actions.iter().any(|action| matches!(action, Action::Drain(_, DrainAction::ResetForwarded)))
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn the_predecessor_has_the_whole_timeout_to_answer_after_the_rules_are_installed
     receive_advert(&mut engine, 500, 0);
     let takeover = handle(&mut engine, 1_000, Event::Due);
     let installed = takeover.iter().find_map(|action| match *action {
-        Action::Drain(instance, DrainAction::Forward { request, .. }) => {
+        Action::Drain(instance, DrainAction::Forward(ForwardRules { request, .. })) => {
             Some(DrainEvent::Forwarding { instance, request, needs_confirmation: false })
         }
         _ => None,
@@ -77,7 +77,7 @@ fn time_of_reset(engine: &mut Engine, times: RangeInclusive<u64>) -> Option<u64>
 
 #[test]
 fn a_node_whose_source_address_stays_away_resets_its_connections() {
-    for (family, expected) in [(Family::V4, 4_000), (Family::V6, 7_000)] {
+    for (family, expected) in [(Family::V4, 5_000), (Family::V6, 8_000)] {
         assert_eq!(time_of_reset(&mut without_source(family), 1_000..=31_000), Some(expected), "{family:?}");
     }
 }

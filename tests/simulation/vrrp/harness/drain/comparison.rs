@@ -2,22 +2,25 @@
 
 use std::time::Duration;
 
-use vrrpd_proto::drain::GRACE_PERIOD;
+use vrrpd_proto::drain::{GRACE_PERIOD, SILENCE_TIMEOUT};
 use vrrpd_simulate::lan::SegmentOutcome;
 
 use super::super::client::scenario::Event;
+use super::super::client::site::Scripts;
 use super::super::conf::{ms, secs};
 use super::super::seeds::{seeds, single_seed};
-use super::hiccup::Hiccup;
 use super::plan::{Plan, steps};
 use super::run::{NodeState, Run, Sample};
 use super::session::{Accepted, Fate, Session};
 use super::tally::{Change, Size, Tally};
 
 /// How much longer the segments of a connection may go unanswered, and how long rules may outlast the last drain.
-const TOLERANCE: Duration = secs(3);
+const TOLERANCE: Duration = SILENCE_TIMEOUT.saturating_add(ms(300));
 /// For how long a lost advert or announcement may keep SYNs from the master.
 const BRIEF_LOSS: Duration = ms(500);
+/// A split brain begins only a master down interval after its cause, so one of this length can follow a failure that is
+/// longer than a hiccup.
+const LONG_SPLIT_BRAIN: Duration = secs(2);
 /// How soon after the end of a drain the master announces the VIPs.
 const ANNOUNCEMENT_DELAY: Duration = ms(500);
 
@@ -123,8 +126,12 @@ impl Comparison<'_> {
             is_control_misdirected = without == SegmentOutcome::Lost
                 && (is_control_misdirected || with.syn == SegmentOutcome::Delivered);
 
-            // The order of their announcements decides which of several masters gets the client.
-            if with.syn == SegmentOutcome::Reset && is_split(&self.without.samples[step]) {
+            // The order of their announcements decides which of several masters gets the client. One that yields drops
+            // the refusals of a service that its script is restarting.
+            let is_refused = with.syn == SegmentOutcome::Reset
+                || (with.syn == SegmentOutcome::Lost
+                    && matches!(self.plan.site.scripts, Scripts::RestartService(_)));
+            if is_refused && is_split(&self.without.samples[step]) {
                 continue;
             }
             if with.syn == SegmentOutcome::Lost && self.is_brief_loss(step) {
@@ -202,14 +209,15 @@ impl Comparison<'_> {
         }
 
         // Only what has happened by this step can excuse the break.
-        let step = with.broke_in();
+        let step = with.broke_in(without);
         if length < self.plan.length && length <= step {
             return Ok(Change::OtherElections);
         }
 
         let is_early = accepted.step < control.step;
-        let has_further_event =
-            self.plan.events.iter().any(|event| accepted.step < event.step && event.step <= step);
+        let meanwhile = accepted.step + 1..=step;
+        let has_further_event = self.plan.events.iter().any(|event| meanwhile.contains(&event.step))
+            || self.plan.hiccups.iter().any(|hiccup| meanwhile.contains(&hiccup.begins));
         if is_early && (has_further_event || self.has_split_brain_before(accepted.step)) {
             return Ok(Change::AcceptedByOldMaster);
         }
@@ -257,7 +265,7 @@ impl Comparison<'_> {
             Some(Change::ResetAfterThirdMaster)
         } else if self.plan.has_hiccups_by(step) && without_vip >= steps(GRACE_PERIOD) && !is_forwarded {
             Some(Change::ResetWithoutForwarding)
-        } else if self.length_of_split_brain(step) > steps(Hiccup::MAX_LENGTH) {
+        } else if self.length_of_split_brain(step) > steps(LONG_SPLIT_BRAIN) {
             Some(Change::ResetInSplitBrain)
         } else {
             None

@@ -54,7 +54,7 @@ impl Hiccup {
     ];
     const MIN_LENGTH: Duration = ms(300);
     /// The longest hiccup that every connection survives.
-    pub(super) const MAX_LENGTH: Duration = ms(2000);
+    pub(super) const MAX_LENGTH: Duration = ms(3000);
 
     pub(super) fn random_length(random: &mut Random, longest: Duration) -> Duration {
         Self::MIN_LENGTH + random.up_to(longest - Self::MIN_LENGTH)

@@ -3,6 +3,7 @@
 pub(crate) mod comparison;
 pub(crate) mod hiccup;
 pub(crate) mod history;
+pub(crate) mod pair;
 mod plan;
 mod run;
 mod session;

@@ -44,8 +44,8 @@ pub(super) struct Session {
     pub(super) fate: Fate,
     /// The first step in which the server has reset the connection. An idle client notices that only later.
     reset_by_server: Option<usize>,
-    /// The last step in which a segment would have reached the server.
-    last_reachable: usize,
+    /// For each step, whether a segment would have reached the server.
+    is_reachable: Vec<bool>,
     /// For each step, whether the client has sent a segment that got neither a reply nor a reset.
     pub(super) is_unanswered: Vec<bool>,
     /// For each step, whether a segment would have been answered, even if the connection has ended.
@@ -59,7 +59,7 @@ impl Session {
             accepted: None,
             fate: Fate::Open,
             reset_by_server: None,
-            last_reachable: 0,
+            is_reachable: Vec::new(),
             is_unanswered: Vec::new(),
             would_be_answered: Vec::new(),
         }
@@ -69,9 +69,7 @@ impl Session {
     pub(super) fn advance(&mut self, lan: &mut Lan<impl Observer>, vip: IpAddr, step: usize) {
         let outcome = self.accepted.map(|accepted| lan.segment_outcome(accepted.connection));
         self.would_be_answered.push(outcome.is_some_and(|outcome| outcome != SegmentOutcome::Lost));
-        if outcome.is_none_or(|outcome| outcome == SegmentOutcome::Delivered) {
-            self.last_reachable = step;
-        }
+        self.is_reachable.push(outcome.is_none_or(|outcome| outcome == SegmentOutcome::Delivered));
         if self
             .accepted
             .is_some_and(|accepted| lan.reply_outcome(accepted.connection) == SegmentOutcome::Reset)
@@ -83,11 +81,17 @@ impl Session {
         self.is_unanswered.push(is_unanswered);
     }
 
-    /// Returns the step in which a connection that has not completed was reset, or from which it was unreachable.
-    pub(super) fn broke_in(&self) -> usize {
+    /// Returns the step in which a connection that has not completed was reset, or from which it was unreachable
+    /// although its `control` was not.
+    pub(super) fn broke_in(&self, control: &Self) -> usize {
         let reset_of_client = if let Fate::Reset(step) = self.fate { Some(step) } else { None };
         let first_reset = self.reset_by_server.into_iter().chain(reset_of_client).min();
-        first_reset.unwrap_or(self.last_reachable + 1)
+        if let Some(step) = first_reset {
+            return step;
+        }
+
+        let lost_from = self.is_reachable.iter().rposition(|is_reachable| *is_reachable).unwrap_or(0) + 1;
+        (lost_from..control.is_reachable.len()).find(|step| control.is_reachable[*step]).unwrap_or(lost_from)
     }
 
     /// Does what the client does in `step`. Returns whether it has sent a segment of its connection that was lost.

@@ -1,10 +1,11 @@
-//! The property: with `drain_connections`, a hiccup of up to 2 s breaks no connection and changes no election.
+//! The property: with `drain_connections`, a hiccup of up to 3 s breaks no connection and changes no election.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
+use vrrpd_proto::drain::SILENCE_TIMEOUT;
 use vrrpd_proto::vrrp::{NoticeKind, State};
 use vrrpd_simulate::lan::{Lan, Random};
 
@@ -89,10 +90,12 @@ impl Plan {
         site.interval = pick(&mut random, &[ms(100), ms(100), ms(100), ms(100), ms(200), secs(1)]);
         site.rise = pick(&mut random, &[1, 1, 2, 6]);
 
+        // The silence counts from the last advert, which can precede the hiccup by an interval.
+        let longest = Hiccup::MAX_LENGTH.min(SILENCE_TIMEOUT - site.interval - ms(200));
         let mut hiccups = Vec::new();
         let mut begins = 1 + random.below(steps(secs(1)));
         for _ in 0..pick(&mut random, &[1, 1, 1, 2, 3]) {
-            let length = steps(Hiccup::random_length(&mut random, Hiccup::MAX_LENGTH));
+            let length = steps(Hiccup::random_length(&mut random, longest));
             hiccups.push(PlannedHiccup::generate(&mut random, site.priorities.len(), begins, length));
             begins += length + steps(secs(u64::from(site.rise)) + MIN_GAP + random.up_to(secs(4)));
         }

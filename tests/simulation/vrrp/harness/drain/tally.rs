@@ -47,17 +47,17 @@ struct Expected {
 }
 
 const EXPECTED: [Expected; 11] = [
-    Expected { change: Change::Saved, in_sample: 463, in_soak: 12_667 },
-    Expected { change: Change::ResetAtTimeLimit, in_sample: 8, in_soak: 156 },
-    Expected { change: Change::ResetInFailure, in_sample: 31, in_soak: 685 },
-    Expected { change: Change::ResetAfterStop, in_sample: 46, in_soak: 549 },
-    Expected { change: Change::AcceptedByOldMaster, in_sample: 1, in_soak: 11 },
-    Expected { change: Change::ResetAfterThirdMaster, in_sample: 4, in_soak: 20 },
-    Expected { change: Change::ResetWithoutForwarding, in_sample: 0, in_soak: 35 },
+    Expected { change: Change::Saved, in_sample: 590, in_soak: 14_828 },
+    Expected { change: Change::ResetAtTimeLimit, in_sample: 1, in_soak: 21 },
+    Expected { change: Change::ResetInFailure, in_sample: 9, in_soak: 141 },
+    Expected { change: Change::ResetAfterStop, in_sample: 43, in_soak: 540 },
+    Expected { change: Change::AcceptedByOldMaster, in_sample: 2, in_soak: 19 },
+    Expected { change: Change::ResetAfterThirdMaster, in_sample: 2, in_soak: 24 },
+    Expected { change: Change::ResetWithoutForwarding, in_sample: 0, in_soak: 22 },
     Expected { change: Change::ResetInSplitBrain, in_sample: 0, in_soak: 8 },
-    Expected { change: Change::OtherElections, in_sample: 0, in_soak: 44 },
-    Expected { change: Change::AnnouncedAfterDrain, in_sample: 254, in_soak: 6_346 },
-    Expected { change: Change::UnannouncedAfterDrain, in_sample: 17, in_soak: 454 },
+    Expected { change: Change::OtherElections, in_sample: 1, in_soak: 20 },
+    Expected { change: Change::AnnouncedAfterDrain, in_sample: 262, in_soak: 6_294 },
+    Expected { change: Change::UnannouncedAfterDrain, in_sample: 20, in_soak: 509 },
 ];
 
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
-use vrrpd_proto::drain::GRACE_PERIOD;
+use vrrpd_proto::drain::CHECK_TOLERANCE;
 
 use super::super::connections::{Connection, LIMIT, command};
 use super::pair::{FIRST_MAC, KEYWORD, Pair, Settings, nft};
@@ -20,7 +20,7 @@ const DROP_ADVERTS: &str =
 const PASS_ADVERTS: &str = "delete table inet cut";
 
 /// Waits until the backup has taken over, whether or not the master still has the VIP.
-fn wait_for_takeover(pair: &Pair) {
+pub(super) fn wait_for_takeover(pair: &Pair) {
     pair.lab.wait(LIMIT, "node 2 holds the VIP", || pair.nodes[1].has_address(pair.protocol.vip()));
     // The node adds the VIP before it announces it.
     command(&pair.nodes[1], &["wait", "VI_1", "master"]);
@@ -99,19 +99,20 @@ fn why_names_a_pause_that_has_changed_no_state_even_without_the_keyword() {
 }
 
 #[test]
-fn an_upgrade_does_not_turn_the_drain_after_a_preemption_into_a_grace_period() {
+fn after_a_reload_has_lowered_the_priority_a_failing_check_ends_no_drain_even_across_an_upgrade() {
     let check = Check::new();
     let pair = check.start_pair("", "");
     let mut connection = pair.connect(0);
-    pair.nodes[1].write_configuration(&pair.protocol.configuration(2, HIGH + 1, &[KEYWORD]));
-    command(&pair.nodes[1], &["reload"]);
+    let configuration = fs::read_to_string(pair.nodes[0].directory().join("daemon.conf")).unwrap();
+    pair.nodes[0].write_configuration(&configuration.replace(&format!("priority {HIGH}"), "priority 50"));
+    command(&pair.nodes[0], &["reload"]);
     pair.wait_for_master(1);
     command(&pair.nodes[0], &["upgrade"]);
 
     check.fail();
     command(&pair.nodes[0], &["wait", "VI_1", "fault"]);
     let is_draining = || Settings::of(pair.nodes[0].host()) != pair.original[0];
-    pair.lab.assert_holds(GRACE_PERIOD + Duration::from_secs(1), "node 1 drains", is_draining);
+    pair.lab.assert_holds(CHECK_TOLERANCE + Duration::from_secs(1), "node 1 drains", is_draining);
     connection.assert_works();
 }
 

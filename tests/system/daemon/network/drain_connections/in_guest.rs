@@ -5,6 +5,7 @@ use std::io::Write;
 use super::super::connections::{Connection, LIMIT, command};
 use super::counting::find_an_offloaded_port_forward;
 use super::forwarding::download_behind_a_small_mtu;
+use super::long_drains::{forget_ended_connections, outlast_the_lease};
 use super::lro::forward_with_lro;
 use super::moves::move_there_and_back;
 use super::old_master::exchange_connections_with_the_new_master;
@@ -39,6 +40,21 @@ fn linux_6_1_drains() {
         drain_both_families();
         drain_beside_snat(Protocol::V2);
     });
+}
+
+fn keep_a_long_drain() {
+    outlast_the_lease(Protocol::V2);
+    forget_ended_connections(Protocol::V2);
+}
+
+#[test]
+fn linux_5_10_keeps_a_long_drain() {
+    guest::on_kernel(DEBIAN_11, keep_a_long_drain);
+}
+
+#[test]
+fn linux_6_1_keeps_a_long_drain() {
+    guest::on_kernel(DEBIAN_12, keep_a_long_drain);
 }
 
 #[test]

@@ -4,13 +4,18 @@ use nix::sys::signal::{Signal, kill};
 
 use super::super::connections::LIMIT;
 use super::pair::{KEYWORD, Pair, VRRPD, assert_refused};
+use crate::harness::cli::run_command;
 use crate::harness::guest;
 use crate::harness::lab::Lab;
-use crate::harness::node::Host;
+use crate::harness::node::{Host, Node};
 use crate::harness::protocol::Protocol;
 
 fn has_lro(host: &Host, interface: &str) -> bool {
     host.output(&format!("ethtool -k {interface}")).contains("large-receive-offload: on")
+}
+
+fn reports_lro(node: &Node) -> bool {
+    run_command(node, &["status"]).1.contains("LRO")
 }
 
 /// Returns a pair whose second node has a bond. Its active port is `eth0`, and its other port `nic` has LRO. The shell
@@ -42,6 +47,7 @@ fn start_with_port(create: &str) -> Pair {
 fn refuse_to_forward_until_lro_is_off() {
     // A macvlan whose parent is in another namespace stands for an adapter with any other driver.
     let pair = start_with_port("ip link add nic link eth0 type macvlan");
+    pair.wait_for_status(1, "because nic has large receive offload (LRO)");
     let mut connection = pair.connect(0);
     pair.switch_over();
     pair.wait_for_status(0, "the new master cannot forward them");
@@ -51,6 +57,7 @@ fn refuse_to_forward_until_lro_is_off() {
 
     pair.switch_back();
     pair.nodes[1].host().output("ethtool -K nic lro off");
+    pair.lab.wait(LIMIT, "the warning has ended", || !reports_lro(&pair.nodes[1]));
     let mut connection = pair.connect(0);
     pair.switch_over();
     pair.lab.assert_holds(Protocol::V2.interval(), "the forwarding continues", || {
@@ -62,6 +69,7 @@ fn refuse_to_forward_until_lro_is_off() {
 fn turn_lro_off_while_forwarding() {
     let pair = start_with_port("ip link set eth1 name nic");
     let (node, host) = (&pair.nodes[1], pair.nodes[1].host());
+    assert!(!reports_lro(node));
     let mut connection = pair.connect(0);
     pair.switch_over();
     pair.lab.wait(LIMIT, "LRO is off", || !has_lro(host, "nic"));

@@ -5,6 +5,7 @@ mod forwarding;
 mod hiccups;
 mod in_guest;
 mod last_release;
+mod long_drains;
 mod lro;
 mod moves;
 mod notify_drain;

@@ -69,7 +69,7 @@ fn maintenance_waits_for_the_drain_which_the_views_show_as_no_problem() {
             command.arg("-r").arg(&pid_file).args(["maintenance", "on", "--all"]).output().unwrap()
         });
         pair.wait_for_status(0, "draining 1 TCP connection, ");
-        pair.wait_for_status(1, "forwarding the TCP connections of 10.0.0.1 for at most ");
+        pair.wait_for_status(1, "forwarding the TCP connections of 10.0.0.1");
         assert!(command(first, &["metrics"]).contains("vrrpd_drain_connections{name=\"VI_1\"} 1\n"));
         assert!(
             command(second, &["metrics"]).contains("_remaining_seconds{name=\"VI_1\",role=\"forwarding\"}")

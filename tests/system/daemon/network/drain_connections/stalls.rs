@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use super::super::connections::Connection;
+use super::super::connections::{Connection, LIMIT};
 use super::pair::{KEYWORD, Pair, assert_continues, assert_refused, connect, nft};
 use crate::harness::lab::Lab;
 use crate::harness::protocol::Protocol;
@@ -117,6 +117,25 @@ fn assert_survives_an_outage(pair: &Pair, connection: &mut Connection) {
 fn nft_on_bridge(pair: &Pair, script: &str) {
     let status = pair.lab.bridge.inside(|| std::process::Command::new("nft").arg(script).status()).unwrap();
     assert!(status.success(), "{script}");
+}
+
+#[test]
+fn a_connection_that_needed_the_route_of_a_notify_script_is_reset() {
+    let route = format!("{} via {}", IPV4.client, IPV4.provider);
+    let pair = IPV4.start(&format!(
+        "notify_master \"/usr/bin/ip route replace {route}\"\nnotify_backup \"/usr/bin/ip route flush {route}\""
+    ));
+    let wait_for_route = |node: usize, exists: bool| {
+        let has_route = || pair.nodes[node].host().ip_output("route").contains(&route);
+        pair.lab.wait(LIMIT, "the notify script has run", || has_route() == exists);
+    };
+    wait_for_route(0, true);
+    let mut connection = IPV4.connect(&pair, pair.vip());
+
+    pair.switch_over();
+    wait_for_route(0, false);
+    wait_for_route(1, true);
+    assert_reset_in_time(&mut connection);
 }
 
 #[test]

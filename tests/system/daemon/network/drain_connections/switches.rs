@@ -22,7 +22,7 @@ fn filter(lab: &Lab, rules: &str) {
 }
 
 #[test]
-fn a_drain_needs_no_address_resolution_and_no_firewall_rule() {
+fn a_drain_needs_no_address_resolution_and_no_firewall_rule_on_the_nodes() {
     for (protocol, lines) in [
         (Protocol::V2, &[KEYWORD][..]),
         (Protocol::V3Ipv6, &[KEYWORD]),
@@ -61,6 +61,17 @@ fn behind_source_guard_old_connections_are_reset_and_both_nodes_name_the_network
         pair.nodes[1].assert_logged("as IP source guard does", 1);
         pair.connect(1).assert_works();
     }
+}
+
+#[test]
+fn behind_a_protocol_filter_both_nodes_name_the_protocol() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    filter(&pair.lab, "ip protocol 253 drop");
+    let _connection = pair.connect(0);
+    pair.assert_maintenance_does_not_drain(
+        "no query of the new master arrives: the network drops IP protocol 253",
+    );
+    pair.nodes[1].wait_for_log("drops IP protocol 253");
 }
 
 #[test]

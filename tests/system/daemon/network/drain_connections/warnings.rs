@@ -1,13 +1,13 @@
-//! A node does not drain if that would be useless or harmful, and `maintenance on` prints the reason.
+//! A node does not drain if that would be useless or harmful, and the command prints the reason.
 
 use std::io::{Read, Write};
 use std::net::TcpListener;
 
-use super::super::connections::Connection;
+use super::super::connections::{Connection, command};
 use super::pair::{KEYWORD, Pair, assert_continues, assert_refused, connect, gateways, listen, nft};
 use crate::harness::lab::Lab;
 use crate::harness::node::Program;
-use crate::harness::protocol::Protocol;
+use crate::harness::protocol::{LOW, Protocol};
 use crate::harness::seccomp;
 
 #[test]
@@ -156,12 +156,23 @@ fn a_drain_is_given_up_if_the_new_master_sends_no_query() {
 }
 
 #[test]
-fn the_old_master_warns_if_its_successor_stops_forwarding_early() {
-    let shorten_second = |number, text: String| {
-        if number == 2 { text.replace("drain_connections 300", "drain_connections 1") } else { text }
-    };
-    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], shorten_second);
+fn a_switchover_prints_that_it_breaks_connections() {
+    let only_first =
+        |number, text: String| if number == 1 { text } else { text.replace("@vrrpd drain", "#") };
+    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first);
     let _connection = pair.connect(0);
-    pair.switch_over();
+    let output = command(&pair.nodes[0], &["switchover", "VI_1"]);
+    assert!(output.contains("VI_1: TCP connections to this node will break"), "{output}");
+}
+
+#[test]
+fn the_old_master_warns_if_its_successor_stops_forwarding_early() {
+    let pair = Pair::start(Protocol::V3, &[KEYWORD]);
+    let _connection = pair.connect(0);
+    let output = command(&pair.nodes[0], &["switchover", "VI_1"]);
+    assert!(!output.contains("break"), "{output}");
+
+    pair.nodes[1].write_configuration(&pair.protocol.configuration(2, LOW, &[]));
+    command(&pair.nodes[1], &["reload"]);
     pair.wait_for_status(0, "the new master has stopped confirming that it forwards them");
 }
