@@ -197,6 +197,13 @@ impl DrainCoordinator {
         }
     }
 
+    /// Ends the drains of some instances at once, for `maintenance on --release`.
+    pub(crate) fn release(&mut self, now: Instant, ids: &[InstanceId], out: &mut Vec<DrainEffect>) {
+        for &id in ids {
+            self.advance_old_master(now, id, old_master::Input::Released, out);
+        }
+    }
+
     /// Records that a reload has lowered the priority of a master, or of another member of its sync group.
     pub(crate) fn record_demotion(&mut self, id: InstanceId) {
         self.record(id).0.record_demotion();

@@ -81,6 +81,7 @@ struct Shutdown {
 pub(super) enum End {
     NoConnectionLeft,
     TimeUp,
+    Released,
     /// The grace period has passed.
     NotRecovered,
     NoSuccessor,
@@ -533,6 +534,7 @@ impl fmt::Display for End {
         f.write_str(match self {
             Self::NoConnectionLeft => "no connection is left",
             Self::TimeUp => "the time is up",
+            Self::Released => "a command has the option `--release`",
             Self::NotRecovered => "this node has not recovered from its failure",
             Self::NoSuccessor => "no other node took over",
             Self::NotForwarded => "no master forwards its segments",

@@ -61,6 +61,8 @@ pub(super) enum Input {
     CheckFailing(Signal),
     /// A command takes this node out of service, and leaves its connections this much time.
     Command(Duration),
+    /// A command takes this node out of service at once.
+    Released,
     /// The daemon is stopping, and waits until this time at most.
     Shutdown(Instant),
     /// The shutdown must not wait at all.
@@ -170,6 +172,7 @@ impl OldMaster {
                     Step::Continue
                 }
             },
+            (Phase::Draining(_), Input::Released) => Step::End(End::Released),
             (Phase::Draining(_), Input::Reconfigured) => Step::End(End::Reconfigured),
             (Phase::Draining(_), Input::SuccessorLacksKeyword) => {
                 Step::GiveUp(DrainWarning::SuccessorLacksKeyword)

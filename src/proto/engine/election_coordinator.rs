@@ -878,6 +878,11 @@ impl ElectionCoordinator {
                 }
                 self.apply_admin_states(&slots, cx);
             }
+            CommandEffect::EndDrains(ids) => {
+                let mut effects = Vec::new();
+                self.drains.release(cx.now, &ids, &mut effects);
+                self.apply_drain_effects(effects, cx);
+            }
             CommandEffect::Announce(slot) => {
                 self.run_instance(slot, cx, |instance, out| instance.vips().announce_again(out));
             }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_proto::drain::{CHECK_TOLERANCE, GRACE_PERIOD, SILENCE_TIMEOUT, SignalKind};
+use vrrpd_proto::engine::OperatorAction;
 use vrrpd_proto::vrrp::NoticeKind;
 use vrrpd_simulate::lan::Connection;
 use vrrpd_simulate::lan::SegmentOutcome::{Delivered, Lost, Reset};
@@ -105,6 +106,20 @@ fn a_command_starts_the_limit_and_runs_notify_drain_again() {
             // The reload has removed the script.
             assert_eq!(runs(&pair), if index == 1 { 1 } else { 2 }, "{}", pair.case);
         }
+    }
+}
+
+#[test]
+fn maintenance_with_release_ends_the_drain_of_a_backup_at_once() {
+    for is_limited in [false, true] {
+        let (mut pair, connection) = long_drain(&fast(&[]));
+        if is_limited {
+            pair.send(1, MAINTENANCE);
+            pair.run_for(secs(1));
+        }
+        pair.send(1, OperatorAction::EnterMaintenance { release: true, force: false });
+        let time = time_to_own_reset(&mut pair, connection);
+        pair.assert_between(time, Duration::ZERO, STEP);
     }
 }
 

@@ -260,10 +260,14 @@ impl Commands {
                 }
                 return Progress::LeftMaintenance;
             }
-            OperatorAction::EnterMaintenance { .. }
-            | OperatorAction::VerifiedMove { maintenance: true, .. }
+            OperatorAction::EnterMaintenance { release, .. }
+            | OperatorAction::VerifiedMove { maintenance: true, release }
                 if !is_master =>
             {
+                // This comes first, because the new state would start the drain's time limit and run `notify_drain`.
+                if release {
+                    out.push(CommandEffect::EndDrains(group.ids().collect()));
+                }
                 out.push(group.set_state(renewed_maintenance(command, group)));
                 return Progress::EnteredMaintenance;
             }

@@ -34,6 +34,8 @@ pub(in crate::engine) enum CommandEffect {
     Reclaim(Vec<Slot>),
     /// Keep the instances out of the election until a poll can have shown the successor that they do not hear.
     AwaitReportedMaster(Vec<Slot>),
+    /// Reset the connections that these backups still drain.
+    EndDrains(Vec<InstanceId>),
     /// Announce the instance's VIPs again.
     Announce(Slot),
     /// Let other backups become MASTER before the instance does.
