@@ -191,10 +191,11 @@ pub static ALL: &[Lint] = &[
         code: "drain-incomplete",
         title: "`drain_connections` does not cover all connections of an instance",
         why: "The keyword covers the TCP connections to VIPs on the instance's interface. It leaves the ports of \
-              virtual servers to the IPVS sync daemon. The other connections break in a move, as without the keyword.",
+              virtual servers to the IPVS sync daemon. The other connections break in a move, as without the keyword. \
+              So do all connections when a node with priority 255 and `state MASTER` starts.",
         example: "vrrp_instance web { drain_connections 60 ... }\nvirtual_server 10.0.0.100 80 { ... }",
-        remedy: "Use `lvs_sync_daemon` for virtual servers, and an instance for each interface that has VIPs. To \
-                 accept the remaining gap, add `# vrrpd: allow drain-incomplete` to the instance.",
+        remedy: "Use `lvs_sync_daemon` for virtual servers, an instance for each interface that has VIPs, and \
+                 `state BACKUP`. To accept the remaining gap, add `# vrrpd: allow drain-incomplete` to the instance.",
     },
     Lint {
         code: "drain-with-role",

@@ -1,6 +1,6 @@
 //! Lints for `drain_connections` and `notify_drain`.
 
-use vrrpd_model::config::{DrainScope, Model, VrrpInstance};
+use vrrpd_model::config::{DrainScope, InitialState, Model, VrrpInstance};
 
 use super::Finding;
 
@@ -75,13 +75,20 @@ fn lint_unused_scripts(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Describes the first VIP or port that the drain does not cover. Clients do not connect to a link-local VIP.
+/// Describes the first VIP, port or move that the drain does not cover. Clients do not connect to a link-local VIP.
 fn omitted_connections(instance: &VrrpInstance, scope: &DrainScope) -> Option<String> {
     let name = &instance.name;
     if let Some(server) = scope.balanced().first() {
         return Some(format!(
             "`drain_connections` of `{name}` does not cover the virtual server {server}, whose connections survive a \
              move only with `lvs_sync_daemon`"
+        ));
+    }
+
+    if instance.priority.is_owner() && instance.initial_state == InitialState::Master {
+        return Some(format!(
+            "`{name}` has priority 255 and `state MASTER`, so a start of this node takes the VIPs before it can forward \
+             the other node's connections; set `state BACKUP`"
         ));
     }
 

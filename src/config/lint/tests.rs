@@ -228,6 +228,11 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         ),
         (
             "drain-incomplete",
+            draining("priority 255\n state MASTER"),
+            draining("priority 255\n state BACKUP"),
+        ),
+        (
+            "drain-incomplete",
             draining("virtual_ipaddress_excluded {\n 10.1.0.100/24 dev eth1\n }"),
             draining("virtual_ipaddress_excluded {\n 10.0.0.101/24\n }"),
         ),
