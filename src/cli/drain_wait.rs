@@ -22,8 +22,11 @@ const TERMINAL_INTERVAL: Duration = Duration::from_secs(2);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// How long the status may be unavailable, as it is while the VRRP process is being replaced.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
-/// A node gives up a drain for which no master forwards after 3 s. The rest is for counting the connections.
-const START_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time in which a working successor has sent several queries. The drain itself waits for seconds, but a switchover
+/// is documented to return at once.
+const START_TIMEOUT: Duration = Duration::from_millis(750);
+const UNCONFIRMED: &str = "the new master has not confirmed that it forwards this node's TCP connections. \
+    They break unless it does so within 3 s, and `vrrpd status` then shows why.";
 /// Limit on the instances that one line describes.
 const MAX_INSTANCES: usize = 3;
 
@@ -97,27 +100,31 @@ pub(super) fn wait(
     }
 }
 
-/// Waits until it is known whether the instances or sync groups in `names` drain, and prints why connections break.
+/// Waits briefly for the drains of the instances or sync groups in `names` to begin, and prints why connections break.
 pub(super) fn report_start(socket: &Path, names: &[String]) {
     let deadline = Instant::now() + START_TIMEOUT;
     // The move has succeeded, whether or not the status is available.
     while let Ok(node) = status(socket, names) {
-        if !node.instances.iter().any(is_starting_to_drain) || deadline <= Instant::now() {
-            return print(&Ending::default().new_warnings(&node.instances));
+        let is_starting = |instance| is_uncounted(instance) || is_unconfirmed(instance);
+        if node.instances.iter().any(is_starting) && Instant::now() < deadline {
+            thread::sleep(SHORT_POLL_INTERVAL);
+            continue;
         }
-        thread::sleep(SHORT_POLL_INTERVAL);
+
+        print(&Ending::default().new_warnings(&node.instances));
+        for instance in node.instances.iter().filter(|instance| is_unconfirmed(instance)) {
+            print(&format!("{}: {UNCONFIRMED}\n", visible(&instance.name)));
+        }
+        return;
     }
 }
 
-fn is_starting_to_drain(instance: &Instance) -> bool {
-    let Some(drain) = instance.drain.as_ref().filter(|drain| drain.role == DrainRole::Draining) else {
-        return false;
-    };
-    match drain.connections {
-        None => true,
-        Some(0) => false,
-        Some(_) => drain.awaits_forwarding,
-    }
+fn is_uncounted(instance: &Instance) -> bool {
+    is_draining(instance) && instance.drain.as_ref().is_some_and(|drain| drain.connections.is_none())
+}
+
+fn is_unconfirmed(instance: &Instance) -> bool {
+    instance.drain.as_ref().is_some_and(|drain| drain.awaits_forwarding && drain.connections > Some(0))
 }
 
 fn is_draining(instance: &Instance) -> bool {

@@ -162,7 +162,7 @@ fn a_switchover_prints_that_it_breaks_connections() {
     let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first);
     let _connection = pair.connect(0);
     let output = command(&pair.nodes[0], &["switchover", "VI_1"]);
-    assert!(output.contains("VI_1: TCP connections to this node will break"), "{output}");
+    assert!(output.contains("VI_1: the new master has not confirmed that it forwards"), "{output}");
 }
 
 #[test]
