@@ -38,12 +38,12 @@ use std::time::Duration;
 use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
-use crate::connections::{accept_rate, failover, many};
+use crate::connections::{accept_rate, failover, long, many};
 use crate::rounds::ROUNDS;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
-    connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | accept_rate [ROUNDS] | \
-    failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
+    connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | connections long | \
+    accept_rate [ROUNDS] | failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
@@ -56,9 +56,11 @@ const ALL: &[&str] = &[
     "connections",
     "connections variants 2",
     "connections many 3",
+    "connections long",
     "accept_rate",
     "failover",
     "hiccups",
+    "hiccups proxy-pause 4s 6s 9s 20",
     "balancing",
     "daemons 1",
     "steady here 3",
@@ -84,6 +86,7 @@ fn main() -> ExitCode {
         [outage::TRIAL, scenario] => outage::trial_main(scenario),
         ["connections", "many", rounds @ ..] => many::run(number_or(rounds, ROUNDS)?),
         [many::TRIAL, size] => many::trial_main(size),
+        ["connections", "long"] => long::run(),
         ["connections", arguments @ ..] => {
             let (names, moves) = names_and_count(arguments, 20)?;
             connections::run(&names, moves)

@@ -27,6 +27,12 @@ pub fn hosts_on_a_switch<const HOSTS: usize>() -> io::Result<([Host; HOSTS], Swi
 }
 
 impl Switch {
+    /// Calls `work` in the namespace of the switch, with the name of the host's port.
+    pub fn on_port(&self, host: &Host, work: impl FnOnce(&str) -> io::Result<()> + Send) -> io::Result<()> {
+        let port = port(host);
+        self.0.inside(|| work(&port))
+    }
+
     /// Sets the carrier of the host's interface. The other hosts are not affected.
     pub fn set_carrier(&self, host: &Host, up: bool) -> io::Result<()> {
         self.0.set_link(&port(host), up).map(|_| ())

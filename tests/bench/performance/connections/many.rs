@@ -84,7 +84,7 @@ fn run_trial(size: u32) -> io::Result<Figures> {
 fn measure(lab: &Lab, cluster: &mut Cluster<'_>, size: u32) -> io::Result<Figures> {
     cluster.start_master()?;
     cluster.start_backup()?;
-    let idle = open_idle_connections(lab, size)?;
+    let idle = open_idle_connections(lab, Node::Master, size)?;
 
     let old_master = lab.host(Node::Master);
     let (began, cpu_time_before) = (Instant::now(), old_master.cpu_time());
@@ -106,7 +106,7 @@ fn measure(lab: &Lab, cluster: &mut Cluster<'_>, size: u32) -> io::Result<Figure
     Ok(Figures { broken, move_delay, move_back_delay, pause: response.longest_pause(), counting })
 }
 
-fn open_idle_connections(lab: &Lab, size: u32) -> io::Result<IdleConnections> {
+pub(super) fn open_idle_connections(lab: &Lab, server: Node, size: u32) -> io::Result<IdleConnections> {
     let client = lab.client();
     client.inside(|| ip_batch(&format!("route add local {CLIENT_NETWORK} dev lo")))?;
     for node in Node::ALL {
@@ -114,7 +114,7 @@ fn open_idle_connections(lab: &Lab, size: u32) -> io::Result<IdleConnections> {
             .inside(|| ip_batch(&format!("route add {CLIENT_NETWORK} via {}", client.address())))?;
     }
     let IpAddr::V4(vip) = lab.vips()[0] else { return Err(io::Error::other("the lab has no IPv4 VIP")) };
-    IdleConnections::open(&client.namespace_path(), &lab.host(Node::Master).namespace_path(), vip, size)
+    IdleConnections::open(&client.namespace_path(), &lab.host(server).namespace_path(), vip, size)
 }
 
 /// Returns the time from the first advert of `node` until it has the VIP.

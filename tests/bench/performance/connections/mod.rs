@@ -1,5 +1,6 @@
 //! `connections [NAME...] [MOVES]`: how many TCP connections through HAProxy break in a planned move of the VIP.
 //! `connections many [ROUNDS]`: a move and the move back with 100,000 connections, and what counting them costs.
+//! `connections long`: what a drain without a time limit costs, while the master accepts two million connections.
 //! `accept_rate [ROUNDS]`: how fast a new master accepts connections while it forwards those of its predecessor.
 //! `failover` and `hiccups`: what the same pair does to its clients in an unplanned event; see [`failover`].
 //!
@@ -14,6 +15,7 @@ mod cluster;
 mod configuration;
 pub(crate) mod failover;
 mod haproxy;
+pub(crate) mod long;
 pub(crate) mod many;
 mod report;
 mod request;

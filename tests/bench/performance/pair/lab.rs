@@ -78,6 +78,11 @@ impl Lab {
         self.switch.connect(self.host(Node::Master), is_connected)
     }
 
+    /// Calls `work` in the namespace of the switch, with the name of the master's port.
+    pub(crate) fn on_master_port(&self, work: impl FnOnce(&str) -> io::Result<()> + Send) -> io::Result<()> {
+        self.switch.on_port(self.host(Node::Master), work)
+    }
+
     pub(crate) fn set_master_carrier(&self, is_up: bool) -> io::Result<()> {
         self.switch.set_carrier(self.host(Node::Master), is_up)
     }

@@ -1,6 +1,7 @@
 //! Causes an event on the master, and undoes a hiccup.
 
 use std::io;
+use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
 use std::time::Duration;
 
@@ -11,6 +12,10 @@ use nix::unistd::Pid;
 use super::scenario::{Event, Scenario};
 use crate::pair::Node;
 use crate::pair::lab::Lab;
+
+/// The frames for a paused virtual machine wait in its tap device. These arguments of `tbf` imitate that.
+const HOLDING_QUEUE: &str = "rate 8bit burst 1600";
+const PASSING_QUEUE: &str = "rate 10gbit burst 1000000";
 
 pub(super) struct Fault<'a> {
     lab: &'a Lab,
@@ -26,9 +31,14 @@ impl<'a> Fault<'a> {
 
     pub(super) fn cause(&self) -> io::Result<()> {
         match self.scenario.event() {
-            Event::PowerLoss | Event::HostPause => {
+            Event::PowerLoss => {
                 signal(&self.host_processes(), Signal::SIGSTOP)?;
                 self.lab.connect_master(false)
+            }
+            Event::HostPause => {
+                signal(&self.host_processes(), Signal::SIGSTOP)?;
+                self.shape_frames_for_master(HOLDING_QUEUE)?;
+                self.lab.on_master_port(|port| crate::run(Command::new("nft").arg(frame_filter(port))))
             }
             Event::Cable | Event::LinkFlap => self.lab.set_master_carrier(false),
             Event::ProxyCrash => signal(&[self.proxy], Signal::SIGKILL),
@@ -43,7 +53,9 @@ impl<'a> Fault<'a> {
         match self.scenario.event() {
             Event::PowerLoss | Event::Cable | Event::ProxyCrash | Event::ProxyHang => Ok(()),
             Event::HostPause => {
-                self.lab.connect_master(true)?;
+                self.lab
+                    .on_master_port(|_| crate::run(Command::new("nft").arg("flush table netdev pause")))?;
+                self.shape_frames_for_master(PASSING_QUEUE)?;
                 signal(&self.host_processes(), Signal::SIGCONT)
             }
             Event::LinkFlap => self.lab.set_master_carrier(true),
@@ -52,6 +64,21 @@ impl<'a> Fault<'a> {
             // The filter expires by itself.
             Event::LostAdverts => Ok(()),
         }
+    }
+
+    fn shape_frames_for_master(&self, limits: &str) -> io::Result<()> {
+        self.lab.on_master_port(|port| {
+            let arguments = format!("qdisc replace dev {port} root tbf {limits} limit 1000000");
+            crate::run(Command::new("tc").args(arguments.split(' ')))
+        })?;
+
+        // Two frames use up the tokens of a slow queue, and wake a fast one. A broadcast needs no ARP.
+        let filler = self.lab.client().inside(|| UdpSocket::bind((self.lab.client().address(), 0)))?;
+        filler.set_broadcast(true)?;
+        for _ in 0..2 {
+            filler.send_to(&[0; 1400], (Ipv4Addr::BROADCAST, 9))?;
+        }
+        Ok(())
     }
 
     fn host_processes(&self) -> Vec<Pid> {
@@ -76,6 +103,13 @@ impl<'a> Fault<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns rules that drop all frames from a switch port, because the kernel behind it is not paused.
+fn frame_filter(port: &str) -> String {
+    format!(
+        "table netdev pause {{ chain frames {{ type filter hook ingress device {port} priority 0; drop; }}; }}"
+    )
 }
 
 /// Returns rules that drop adverts for `duration`. The kernel's timeout is more precise than a second run of `nft`.

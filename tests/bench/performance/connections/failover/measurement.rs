@@ -11,6 +11,8 @@ use crate::table::Samples;
 
 /// After a failure, vrrpd must reset the old connections within this time.
 const RESET_GOAL: Duration = Duration::from_secs(4);
+/// The same for a service that hangs, which cannot be told from a slow one.
+const RESET_GOAL_IN_HANG: Duration = Duration::from_secs(11);
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Measurement {
@@ -119,7 +121,8 @@ impl Measurement {
         // Only the old master could reset a download, and it is unreachable after these events.
         let may_downloads_hang = matches!(event, Event::PowerLoss | Event::Cable);
         let hanging = if may_downloads_hang { self.hanging_keep_alives } else { self.hanging() };
-        self.has_recovered && hanging == 0 && self.last_reset <= Some(RESET_GOAL)
+        let goal = if event == Event::ProxyHang { RESET_GOAL_IN_HANG } else { RESET_GOAL };
+        self.has_recovered && hanging == 0 && self.last_reset <= Some(goal)
     }
 }
 
@@ -142,9 +145,8 @@ impl Run {
         self.result.as_ref()
     }
 
-    /// Only vrrpd has goals.
     pub(super) fn misses_goal(&self) -> bool {
-        self.scenario.setup() == Setup::Vrrpd
+        self.scenario.has_goals()
             && self.result().is_ok_and(|measurement| !measurement.meets_goal(self.scenario.event()))
     }
 }

@@ -7,7 +7,7 @@ use super::scenario::{Event, Handover, Scenario, Setup, Variant};
 use crate::connections::selection::named;
 
 /// The durations of random hiccups, in milliseconds.
-const RANDOM_DURATIONS: RangeInclusive<u64> = 300..=2000;
+const RANDOM_DURATIONS: RangeInclusive<u64> = 300..=3000;
 /// HAProxy's own timeouts must not end a connection.
 const LONGEST_HICCUP: Duration = Duration::from_secs(30);
 

@@ -41,6 +41,12 @@ impl Scenario {
         Self { phase, ..self }
     }
 
+    /// Only vrrpd has goals. The manual excepts a paused host with a VMAC, whose kernel attracts the other node's
+    /// connections before its daemon can act. Those runs still count in the totals.
+    pub(super) fn has_goals(self) -> bool {
+        self.setup == Setup::Vrrpd && !(self.event == Event::HostPause && self.variant == Variant::Vmac)
+    }
+
     pub(super) fn event(self) -> Event {
         self.event
     }
@@ -87,7 +93,7 @@ pub(super) enum Event {
     Cable,
     ProxyCrash,
     ProxyHang,
-    /// A [`Self::PowerLoss`] that ends, as in the snapshot of a virtual machine.
+    /// The master's processes stop and the frames for it wait, as in the snapshot of a virtual machine.
     HostPause,
     DaemonPause,
     /// Neither node receives adverts. All other packets arrive.

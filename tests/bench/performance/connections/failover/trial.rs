@@ -22,8 +22,8 @@ const OLD_CONNECTIONS: usize = 5;
 const LATE_CONNECTIONS: [f64; 5] = [0.55, 0.65, 0.75, 0.85, 0.95];
 /// The clients run for at least this time before the event.
 const WARM_UP: Duration = Duration::from_millis(500);
-/// Only data that arrives this long after an event shows that a connection has survived, because vrrpd may reset it
-/// up to 3 s after it has released the VIP.
+/// Only data that arrives this long after an event shows that a connection has survived, because vrrpd gives up on a
+/// silent node after 3.7 s.
 const SETTLE_TIME: Duration = Duration::from_secs(4);
 /// A trial ends at the latest this long after its event. keepalived needs up to 9 s to replace a hanging proxy.
 pub(super) const OBSERVATION_LIMIT: Duration = Duration::from_secs(12);
