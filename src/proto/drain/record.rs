@@ -191,7 +191,8 @@ impl DrainRecord {
         let Some(drain) = self.old_master.drain().filter(|drain| !drain.has_time_limit()) else {
             return false;
         };
-        if self.notice.is_none() {
+        // A wait for a client probe could outlast the limit.
+        if self.notice.as_ref().is_none_or(Notice::awaits_probe) {
             self.notice = Some(Notice::new(drain, Vec::new()));
             out.push(DrainEffect::Instance(self.id, InstanceEffect::RearmGroupScript));
         }

@@ -27,6 +27,10 @@ struct Move {
 impl Move {
     /// `lines` are for the instance. With `has_group`, the script belongs to a sync group.
     fn start(lines: &str, has_group: bool) -> Self {
+        Self::start_by(lines, has_group, |nodes| change_priority(&nodes[1], 140, 200))
+    }
+
+    fn start_by(lines: &str, has_group: bool, cause: fn(&[Node; 2])) -> Self {
         let site = Site::new(2);
         let servers = [1, 2].map(|number| Server::start(&site, number));
         servers[1].respond_with(UNHEALTHY);
@@ -34,8 +38,7 @@ impl Move {
         let nodes = [1, 2].map(|number| site.start(number, &configuration(number)));
         let client = Client::connect(&site).unwrap();
 
-        nodes[1].write_configuration(&configuration(2).replace("priority 140", "priority 200"));
-        assert_eq!(run_command(&nodes[1], &["reload", "--force"]).0, Some(0));
+        cause(&nodes);
         site.lab.wait(LIMIT, "lb2 preempts", || nodes[1].has_address(VIP));
         Self { _client: client, nodes, servers, site }
     }
@@ -59,6 +62,12 @@ impl Move {
         self.site.lab.wait(Duration::from_secs(15), "the script runs", || self.runs() > 0);
         assert_eq!(self.runs(), 1);
     }
+}
+
+fn change_priority(node: &Node, from: u8, to: u8) {
+    let text = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
+    node.write_configuration(&text.replace(&format!("priority {from}"), &format!("priority {to}")));
+    assert_eq!(run_command(node, &["reload", "--force"]).0, Some(0));
 }
 
 fn configuration(site: &Site, number: usize, lines: &str, has_group: bool) -> String {
@@ -110,10 +119,18 @@ fn a_stop_ends_the_wait() {
 }
 
 #[test]
+fn a_command_that_starts_the_time_limit_ends_the_wait() {
+    let moved = Move::delayed(false);
+    change_priority(&moved.nodes[0], 150, 100);
+    moved.wait_for_run();
+}
+
+#[test]
 fn without_an_answer_the_script_runs_after_the_time_for_an_undo_or_within_a_short_drain() {
     let quick = "drain_connections 300\nclient_probe http://10.0.0.100/ interval 0.2";
     for lines in [quick, &format!("drain_connections 8\n{PATIENT_PROBE}")] {
-        let moved = Move::start(lines, false);
+        // Only a node that lowers its own priority has a time limit.
+        let moved = Move::start_by(lines, false, |nodes| change_priority(&nodes[0], 150, 100));
         moved.wait_for_run();
         moved.nodes[0].assert_logged(DELAYED, 1);
         moved.nodes[0].assert_logged("the drain has ended", 0);
