@@ -146,19 +146,22 @@ def running_pair(nodes, preparation, family):
         yield master, backup
 
 
-def patch_pair(master, backup, vip):
+def patch_pair(master, backup, preparation, vip):
     backup.patch()
     master.patch()
     wait_until_master(master, vip)
-    # A connection that the backup kept in the failback could still be reset at the time limit.
-    backup.wait_until_drained_backup()
+    if preparation.notify_script:
+        backup.wait_until_drained_backup()
+    else:
+        # Nothing closes the keep-alive connection, and a failback has no time limit.
+        time.sleep(SHORT_DRAIN + 1)
     # The keep-alive client notices a reset only with its next request.
     time.sleep(1)
 
 
 def count_failures(description, nodes, preparation, family=IPV4):
     with backend(), running_pair(nodes, preparation, family) as (master, backup):
-        results = requests_during(lambda: patch_pair(master, backup, family.vip), family.vip)
+        results = requests_during(lambda: patch_pair(master, backup, preparation, family.vip), family.vip)
     print(f"{description}, these requests failed: {results}", flush=True)
     return results.failures()
 
@@ -175,5 +178,5 @@ def patching(nodes):
 
     failures = count_failures("without the soft stop", nodes,
                               replace(preparation, keyword=f"drain_connections {SHORT_DRAIN}", notify_script=""))
-    expect("without the soft stop, each of the two moves breaks only the keep-alive connection",
-           failures, {"short": 0, "downloads": 0, "keep_alive": 2})
+    expect("without the soft stop, the maintenance breaks the keep-alive connection, but the failback does not",
+           failures, {"short": 0, "downloads": 0, "keep_alive": 1})
