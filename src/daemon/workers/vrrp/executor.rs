@@ -390,7 +390,7 @@ impl Executor {
         self.update_claim_filter(engine);
         if self.backlog.is_empty() {
             self.drains.start_count(engine);
-            self.drains.examine_interfaces_if_due(kernel::now(), engine);
+            self.drains.examine_interfaces_if_due(now, engine);
         }
         if is_due(self.deadline(), now) {
             self.handle_timers(now, engine, states);

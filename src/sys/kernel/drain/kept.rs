@@ -52,7 +52,7 @@ impl KeptVips {
         // Without IPv6, the kernel rejects the route of an IPv6 VIP. That VIP has no connections, but the others may.
         let lacks_ipv6 =
             vips.iter().any(IpAddr::is_ipv6) && sysctl::is_ipv6_disabled(target.interface_name());
-        let on_loopback = loopback::list()?;
+        let mut existing = Vec::new();
         for &vip in vips.iter().filter(|vip| vip.is_ipv4() || !lacks_ipv6) {
             let table = RouteTable::new(target.interface(), Family::of(vip));
             let is_first = !self.uses(table);
@@ -63,14 +63,13 @@ impl KeptVips {
                 table.add_rules(&mut requests, target.interface_name())?;
             }
             table.add_route(&mut requests, vip, seconds)?;
-            let IpAddr::V4(address) = vip else { continue };
-            if on_loopback.iter().any(|kept| kept.vip == vip) {
-                loopback::renew(&mut requests, address, seconds)?;
-            } else {
-                loopback::add(&mut requests, address, seconds)?;
+            if let IpAddr::V4(vip) = vip
+                && !loopback::add(&mut requests, vip, seconds)?
+            {
+                existing.push(vip);
             }
         }
-        Ok(())
+        loopback::renew(&mut requests, &existing, seconds)
     }
 
     /// Undoes [`Self::keep`] for `vips`.

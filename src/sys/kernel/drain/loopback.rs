@@ -25,19 +25,29 @@ use crate::kernel::{now, route};
 /// The flags that, together with a limited lifetime, mark an address of a drain.
 const MARK: AddressFlags = AddressFlags::Deprecated.union(AddressFlags::Noprefixroute);
 
-/// Adds `vip` to `lo` for a number of seconds. An address that is there already is left as it is.
-pub(super) fn add(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<()> {
+/// Adds `vip` to `lo` for a number of seconds. Returns `false`, and changes nothing, if the address is there already.
+pub(super) fn add(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<bool> {
     match requests.perform_one(new_address(vip, seconds), NLM_F_CREATE | NLM_F_EXCL) {
-        Ok(()) => remove_kernel_route(requests, vip.into()),
-        Err(error) => check([Err(error)], Errno::EEXIST),
+        Ok(()) => remove_kernel_route(requests, vip.into()).map(|()| true),
+        Err(error) if error.is(Errno::EEXIST) => Ok(false),
+        Err(error) => Err(io::Error::other(error)),
     }
 }
 
-/// Changes the lifetime of an address that [`list`] has returned.
-pub(super) fn renew(requests: &mut Requests, vip: Ipv4Addr, seconds: u32) -> io::Result<()> {
-    requests.perform_one(new_address(vip, seconds), NLM_F_REPLACE).map_err(io::Error::other)?;
-    // The kernel adds the address again if it has just expired.
-    remove_kernel_route(requests, vip.into())
+/// Changes the lifetime of those `vips` on `lo` that a drain has added.
+pub(super) fn renew(requests: &mut Requests, vips: &[Ipv4Addr], seconds: u32) -> io::Result<()> {
+    // The beginning of a drain delays a move, so it must not list the addresses.
+    if vips.is_empty() {
+        return Ok(());
+    }
+
+    let own = list()?;
+    for &vip in vips.iter().filter(|vip| own.iter().any(|kept| kept.vip == **vip)) {
+        requests.perform_one(new_address(vip, seconds), NLM_F_REPLACE).map_err(io::Error::other)?;
+        // The kernel adds the address again if it has just expired.
+        remove_kernel_route(requests, vip.into())?;
+    }
+    Ok(())
 }
 
 fn new_address(vip: Ipv4Addr, seconds: u32) -> RouteNetlinkMessage {

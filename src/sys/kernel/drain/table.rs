@@ -196,9 +196,9 @@ impl DrainTable {
 
         let mut messages = Vec::new();
         let mut new_devices = policies.devices();
+        let are_sorted = new_devices.iter().all(|device| self.sorted_devices.contains(device.name.as_str()));
         new_devices.retain(|device| !self.devices.contains(device.name.as_str()));
-        let is_sorted = |device: &Device<'_>| self.sorted_devices.contains(device.name.as_str());
-        if replaces_sets || !policies.devices().iter().all(is_sorted) {
+        if replaces_sets || !are_sorted {
             // The table of 2.0.0 lacks some sets.
             messages.push(self.table().create());
             messages.extend(ruleset::sets(self.table()));
