@@ -78,9 +78,7 @@ impl ConnectionReset {
             return;
         }
         for (interface, address) in vips.iter().map(InterfaceAddress::key) {
-            if self.enabled.contains(&address)
-                && engine.view().interfaces().by_index(interface).is_some_and(|link| link.up)
-            {
+            if self.enabled.contains(&address) && can_send_resets(interface, engine) {
                 self.waiting.push((interface, address));
             }
         }
@@ -214,4 +212,9 @@ impl ConnectionReset {
 
 fn may_reset(instance: &VrrpInstance) -> bool {
     instance.reset_connections || instance.drain_connections.is_some()
+}
+
+/// Whether a reset on `interface` can reach a client.
+pub(super) fn can_send_resets(interface: IfIndex, engine: &Engine) -> bool {
+    engine.view().interfaces().by_index(interface).is_some_and(|link| link.up)
 }

@@ -24,6 +24,7 @@ use vrrpd_sys::kernel::drain::{
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
+use super::connection_reset::can_send_resets;
 use super::drain_obstacles::ObstacleWatch;
 
 /// How long an old master keeps its VIPs until it drops refusals. The new master may have added them already.
@@ -140,7 +141,7 @@ impl DrainExecutor {
     /// Returns the VIPs of `target` from which a reset can still reach a client. The link may be down, and another
     /// program may have deleted a VIP.
     pub(super) fn usable_vips(&self, target: &DrainTarget, engine: &Engine) -> Vec<IpAddr> {
-        if !engine.view().interfaces().by_index(target.interface()).is_some_and(|link| link.up) {
+        if !can_send_resets(target.interface(), engine) {
             return Vec::new();
         }
         let is_usable = |vip: &IpAddr| {

@@ -73,12 +73,12 @@ impl UnansweredSegments {
         }
     }
 
-    /// Returns when to call [`Self::read`].
+    /// Returns when to call [`Self::apply`].
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.tap.as_ref().map(|_| self.next_read)
     }
 
-    pub(super) fn read(&mut self) {
+    fn read(&mut self) {
         let Some(tap) = &self.tap else { return };
         self.next_read = now() + READ_INTERVAL;
         for arrival in tap.read() {
