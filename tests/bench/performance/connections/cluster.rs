@@ -59,9 +59,14 @@ impl<'a> Cluster<'a> {
 
     /// Starts the master's daemon, and waits until it holds the VIPs.
     pub(super) fn start_master(&mut self) -> io::Result<()> {
+        self.start_as_master(Node::Master)
+    }
+
+    /// The same for any node that will win the election.
+    pub(super) fn start_as_master(&mut self, node: Node) -> io::Result<()> {
         // A timeline captures every frame, so it is dropped before the traffic starts.
-        let mut timeline = Timeline::start(self.topology.lab(), Node::Master)?;
-        self.start_daemon(Node::Master)?;
+        let mut timeline = Timeline::start(self.topology.lab(), node)?;
+        self.start_daemon(node)?;
         timeline.wait_for_takeover()
     }
 

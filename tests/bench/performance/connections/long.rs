@@ -15,7 +15,6 @@ use super::scenario::{Move, Scenario, Setup, Variant};
 use super::topology::Topology;
 use crate::pair::Node;
 use crate::pair::lab::Lab;
-use crate::pair::timeline::Timeline;
 
 const OLD_CONNECTIONS: u32 = 10_000;
 const NEW_CONNECTIONS: u32 = 2_000_000;
@@ -43,9 +42,9 @@ pub(crate) fn run() -> io::Result<()> {
 }
 
 fn measure(lab: &Lab, cluster: &mut Cluster<'_>) -> io::Result<()> {
-    start_as_master(lab, cluster, Node::Backup)?;
+    cluster.start_as_master(Node::Backup)?;
     let idle = open_idle_connections(lab, Node::Backup, OLD_CONNECTIONS)?;
-    start_as_master(lab, cluster, Node::Master)?;
+    cluster.start_as_master(Node::Master)?;
 
     thread::sleep(FIRST_MINUTE);
     let [forwarding, draining] = measure_cpu(lab);
@@ -67,12 +66,6 @@ fn measure(lab: &Lab, cluster: &mut Cluster<'_>) -> io::Result<()> {
         )));
     }
     Ok(())
-}
-
-fn start_as_master(lab: &Lab, cluster: &mut Cluster<'_>, node: Node) -> io::Result<()> {
-    let mut timeline = Timeline::start(lab, node)?;
-    cluster.start_daemon(node)?;
-    timeline.wait_for_takeover()
 }
 
 /// Returns the share of one CPU that the processes of each node use, in percent.

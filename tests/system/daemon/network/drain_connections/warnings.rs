@@ -145,11 +145,15 @@ fn a_node_does_not_drain_if_nodes_shows_that_its_successor_lacks_the_keyword() {
     pair.wait_until_restored(0);
 }
 
-#[test]
-fn a_drain_is_given_up_if_the_new_master_sends_no_query() {
+fn start_with_keyword_on_first_node() -> Pair {
     let only_first =
         |number, text: String| if number == 1 { text } else { text.replace("@vrrpd drain", "#") };
-    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first);
+    Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first)
+}
+
+#[test]
+fn a_drain_is_given_up_if_the_new_master_sends_no_query() {
+    let pair = start_with_keyword_on_first_node();
     let mut connection = pair.connect(0);
     pair.assert_maintenance_does_not_drain("no query of the new master arrives");
     assert_refused(&mut connection);
@@ -157,9 +161,7 @@ fn a_drain_is_given_up_if_the_new_master_sends_no_query() {
 
 #[test]
 fn a_switchover_prints_that_it_breaks_connections() {
-    let only_first =
-        |number, text: String| if number == 1 { text } else { text.replace("@vrrpd drain", "#") };
-    let pair = Pair::start_edited(Lab::new(2), Protocol::V3, &[KEYWORD], only_first);
+    let pair = start_with_keyword_on_first_node();
     let _connection = pair.connect(0);
     let output = command(&pair.nodes[0], &["switchover", "VI_1"]);
     assert!(output.contains("VI_1: the new master has not confirmed that it forwards"), "{output}");
