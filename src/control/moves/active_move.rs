@@ -1,4 +1,4 @@
-//! One move of VIPs, from the observation before it to the end of its verification or undo.
+//! One command or automatic switchover, through its stages: check, execute, watch and undo.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -6,17 +6,20 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
+use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
 use super::failed_move::FailedMove;
 use super::kind::MoveKind;
 use super::layout::Layout;
-use super::outcome::Conclusion;
+use super::outcome::{Conclusion, outcome_of};
+use super::peer_query::{POLL_TIMEOUT, PeerQuery};
+use super::precheck::{self, Precheck};
 use super::records::MoveRecords;
-use super::step::Step;
+use super::step::{MoveRequest, Step};
+use super::takeover::Takeover;
 use super::verification::{Verdict, Verification, unobserved};
 use crate::api::Outcome;
-use crate::nodes::GroupObservation;
+use crate::nodes::{GroupObservation, SwitchoverAnswer, SwitchoverQuery};
 
 /// The pause between two observations while a move waits for a result.
 pub(super) const OBSERVATION_INTERVAL: Duration = Duration::from_millis(50);
@@ -36,9 +39,18 @@ pub(super) struct Context<'a> {
 #[derive(Debug)]
 pub(super) struct ActiveMove {
     id: u32,
-    kind: MoveKind,
+    /// `None` if no client probe verifies the command.
+    kind: Option<MoveKind>,
     names: Vec<String>,
+    /// The value of `--to`.
+    to: Option<String>,
+    /// The election groups to verify.
     groups: BTreeSet<String>,
+    received_at: Instant,
+    /// The state of `groups` before the command, if that is known.
+    before: Option<Vec<GroupObservation>>,
+    /// When the VRRP process ended the command.
+    ended_at: Instant,
     stage: Stage,
     /// When the stage began. Observations that were requested earlier do not count.
     stage_since: Instant,
@@ -51,14 +63,13 @@ pub(super) struct ActiveMove {
 
 #[derive(Debug)]
 enum Stage {
-    /// The command may still be refused.
-    Received,
+    /// The command waits for the other nodes' reports or for this node's health, and may still be refused.
+    Checking(OperatorCommand, PeerQuery),
     /// The command waits for the observation of the state before it.
     Before(OperatorCommand),
-    Executing {
-        before: Option<Vec<GroupObservation>>,
-        ended_at: Option<Instant>,
-    },
+    Executing,
+    /// The reply waits until the new master has reported the takeover.
+    TakingOver(Takeover, PeerQuery),
     Watching(Box<Verification>),
     Undoing(FailedMove),
     /// The undo has ended, with this error if it has failed.
@@ -67,13 +78,46 @@ enum Stage {
 }
 
 impl ActiveMove {
-    pub(super) fn new(kind: MoveKind, command: &OperatorCommand, cx: &Context<'_>) -> Self {
+    /// Begins an operator command.
+    pub(super) fn of_command(
+        MoveRequest { command, kind, to, is_forced }: MoveRequest,
+        cx: &mut Context<'_>,
+    ) -> Self {
+        // Only other nodes can probe the VIPs that return to this one.
+        let kind = kind.filter(|kind| kind.moves_away() || cx.layout.has_nodes());
+        let mut active = Self { to, ..Self::new(kind, &command, cx) };
+        let precheck = if is_forced {
+            Precheck::Execute(command)
+        } else {
+            Precheck::begin(command, active.to.is_some(), cx.layout.has_nodes())
+        };
+        active.apply(precheck, PeerQuery::Unsent(cx.now), cx);
+        active
+    }
+
+    /// Begins an automatic switchover of the group that is in the state `before`.
+    pub(super) fn automatic(
+        command: OperatorCommand,
+        before: GroupObservation,
+        cx: &mut Context<'_>,
+    ) -> Self {
+        let mut active =
+            Self { before: Some(vec![before]), ..Self::new(Some(MoveKind::Failover), &command, cx) };
+        active.execute(command, cx);
+        active
+    }
+
+    fn new(kind: Option<MoveKind>, command: &OperatorCommand, cx: &Context<'_>) -> Self {
         Self {
             id: command.id,
             kind,
             names: command.names.clone(),
-            groups: cx.layout.select(&command.names),
-            stage: Stage::Received,
+            to: None,
+            groups: if kind.is_some() { cx.layout.select(&command.names) } else { BTreeSet::new() },
+            received_at: cx.now,
+            before: None,
+            ended_at: cx.now,
+            stage: Stage::Finished,
             stage_since: cx.now,
             observed_at: cx.now,
             next_observation: None,
@@ -89,25 +133,31 @@ impl ActiveMove {
         &self.groups
     }
 
-    pub(super) fn is_automatic(&self) -> bool {
-        self.kind == MoveKind::Failover
+    fn is_automatic(&self) -> bool {
+        self.kind == Some(MoveKind::Failover)
     }
 
     pub(super) fn is_finished(&self) -> bool {
         matches!(self.stage, Stage::Finished)
     }
 
-    pub(super) fn is_undoing(&self) -> bool {
-        matches!(self.stage, Stage::Undoing(_))
+    /// Whether an upgrade would interrupt the move. The supervisor itself knows of an unverified command that is being
+    /// executed.
+    pub(super) fn is_busy(&self) -> bool {
+        match self.stage {
+            Stage::Finished => false,
+            Stage::Executing => self.kind.is_some(),
+            _ => !self.awaits_drain(),
+        }
     }
 
     /// Whether the VIPs are moving or may still be moved back.
     pub(super) fn has_begun(&self) -> bool {
-        !matches!(self.stage, Stage::Received | Stage::Finished)
+        !matches!(self.stage, Stage::Checking(..) | Stage::Finished)
     }
 
     /// Whether only the end of the drain is awaited, which must not delay an upgrade or a later command.
-    pub(super) fn awaits_drain(&self) -> bool {
+    fn awaits_drain(&self) -> bool {
         self.replied_at.is_some() && matches!(self.stage, Stage::Watching(_))
     }
 
@@ -115,16 +165,17 @@ impl ActiveMove {
     /// A command that `releases` the VIPs is meant to end the wait for a takeover, so it waits only after that.
     pub(super) fn delays(&self, kind: MoveKind, groups: &BTreeSet<String>, releases: bool) -> bool {
         let is_delaying = match self.stage {
-            Stage::Received | Stage::Finished => false,
-            Stage::Before(_) | Stage::Executing { ended_at: None, .. } => !releases,
+            Stage::Checking(..) | Stage::Finished => false,
+            Stage::Before(_) | Stage::Executing => !releases,
             _ => !self.awaits_drain(),
         };
-        is_delaying && kind == self.kind && !self.groups.is_disjoint(groups)
+        is_delaying && Some(kind) == self.kind && !self.groups.is_disjoint(groups)
     }
 
     /// Whether the VRRP process may be waiting for a poll to show a successor whose adverts are dropped.
     pub(super) fn may_need_polls(&self) -> bool {
-        self.is_undoing() || self.is_automatic() && matches!(self.stage, Stage::Executing { .. })
+        matches!(self.stage, Stage::Undoing(_))
+            || self.is_automatic() && matches!(self.stage, Stage::Executing)
     }
 
     pub(super) fn next_observation(&self) -> Option<Instant> {
@@ -144,52 +195,120 @@ impl ActiveMove {
         self.observed_at = now;
     }
 
-    /// Executes `command`, after an observation of the state before it if this node can make one.
-    pub(super) fn begin(&mut self, command: OperatorCommand, cx: &mut Context<'_>) {
-        if cx.layout.can_observe() {
-            self.enter(Stage::Before(command), cx.now);
-        } else {
-            self.execute(command, None, cx);
+    /// Returns when to call [`Self::advance_query`].
+    pub(super) fn query_deadline(&self) -> Option<Instant> {
+        match &self.stage {
+            Stage::Checking(_, query) | Stage::TakingOver(_, query) => Some(query.deadline()),
+            _ => None,
         }
     }
 
-    /// Executes `command`. `before` is the current state of its groups, if that is known.
-    pub(super) fn execute(
-        &mut self,
-        command: OperatorCommand,
-        before: Option<Vec<GroupObservation>>,
-        cx: &mut Context<'_>,
-    ) {
-        self.enter(Stage::Executing { before, ended_at: None }, cx.now);
+    /// Records the answer to a [`Step::Ask`].
+    pub(super) fn record_answer(&mut self, answer: SwitchoverAnswer) {
+        if let Stage::Checking(_, query) | Stage::TakingOver(_, query) = &mut self.stage {
+            query.record(answer);
+        }
+    }
+
+    /// Sends the query that is due, or acts on its answer or timeout.
+    pub(super) fn advance_query(&mut self, cx: &mut Context<'_>) {
+        match std::mem::replace(&mut self.stage, Stage::Finished) {
+            Stage::Checking(command, PeerQuery::Unsent(_)) => {
+                let sent = self.ask(precheck::query(&command, self.to.clone()), cx);
+                self.stage = Stage::Checking(command, sent);
+            }
+            Stage::Checking(command, query) => {
+                let waited = cx.now.since(self.received_at);
+                let precheck = Precheck::after(command, query.into_answer(), self.to.is_some(), waited);
+                self.apply(precheck, PeerQuery::retry(cx.now), cx);
+            }
+            Stage::TakingOver(takeover, PeerQuery::Unsent(_)) => {
+                let sent = self.ask(takeover.query(self.to.clone()), cx);
+                self.stage = Stage::TakingOver(takeover, sent);
+            }
+            Stage::TakingOver(mut takeover, query) => {
+                takeover.record(cx.now, query.into_answer());
+                if takeover.needs_another_poll(cx.now) {
+                    self.stage = Stage::TakingOver(takeover, PeerQuery::retry(cx.now));
+                } else {
+                    self.conclude(takeover.into_conclusion(), cx);
+                }
+            }
+            stage => self.stage = stage,
+        }
+    }
+
+    fn ask(&self, query: SwitchoverQuery, cx: &mut Context<'_>) -> PeerQuery {
+        let mut timeout = POLL_TIMEOUT;
+        if matches!(query, SwitchoverQuery::Rejoin { .. }) {
+            timeout += cx.layout.advert_timeout();
+        }
+        cx.steps.push_back(Step::Ask(self.id, query));
+        PeerQuery::Sent(cx.now + timeout)
+    }
+
+    /// `query` is used if the nodes must be asked.
+    fn apply(&mut self, precheck: Precheck, query: PeerQuery, cx: &mut Context<'_>) {
+        match precheck {
+            Precheck::Ask(command) => self.stage = Stage::Checking(command, query),
+            Precheck::Execute(command) if self.kind.is_some() && cx.layout.can_observe() => {
+                self.enter(Stage::Before(command), cx.now);
+            }
+            Precheck::Execute(command) => self.execute(command, cx),
+            Precheck::Refuse(outcome) => self.refuse(outcome, cx),
+        }
+    }
+
+    fn refuse(&mut self, outcome: Outcome, cx: &mut Context<'_>) {
+        cx.steps.push_back(Step::Refuse(self.id, outcome));
+        self.enter(Stage::Finished, cx.now);
+    }
+
+    fn execute(&mut self, command: OperatorCommand, cx: &mut Context<'_>) {
+        self.enter(Stage::Executing, cx.now);
         cx.steps.push_back(Step::Execute(command));
     }
 
-    /// Records that the VRRP process has ended the command.
-    pub(super) fn record_end(&mut self, now: Instant) {
-        if let Stage::Executing { ended_at, .. } = &mut self.stage {
-            *ended_at = Some(now);
+    /// Records the VRRP process's reply to the command or to its undo.
+    pub(super) fn record_reply(&mut self, reply: OperatorReply, cx: &mut Context<'_>) {
+        if let Stage::Undoing(_) = self.stage {
+            return self.record_undo(cx.now, outcome_of(&reply));
+        }
+
+        self.ended_at = cx.now;
+        // The verification shows whether the new master is complete, and clients must not wait for a silent node.
+        if !self.is_automatic() && cx.layout.has_nodes() && Takeover::concerns_peers(&reply) {
+            self.enter(Stage::TakingOver(Takeover::new(cx.now, reply), PeerQuery::Unsent(cx.now)), cx.now);
+        } else {
+            self.conclude(Conclusion::unreported(reply), cx);
+        }
+    }
+
+    /// Records that the command or its undo could not be begun or completed.
+    pub(super) fn record_error(&mut self, error: Outcome, cx: &mut Context<'_>) {
+        match self.stage {
+            Stage::Undoing(_) => self.record_undo(cx.now, error),
+            _ if self.is_automatic() => self.fail(error, cx),
+            _ => self.refuse(error, cx),
         }
     }
 
     /// Begins the verification of the executed command, or replies if there is nothing to verify.
-    pub(super) fn conclude(&mut self, conclusion: Conclusion, cx: &mut Context<'_>) {
+    fn conclude(&mut self, conclusion: Conclusion, cx: &mut Context<'_>) {
         let outcome = conclusion.unverified_outcome();
-        let Stage::Executing { before, ended_at } = std::mem::replace(&mut self.stage, Stage::Finished)
-        else {
-            return self.finish(outcome, cx);
-        };
+        let Some(kind) = self.kind else { return self.finish(outcome, cx) };
         if !outcome.is_success() {
             return self.fail(outcome, cx);
         }
 
-        let Some(before) = before else {
+        let Some(before) = self.before.take() else {
             let has_moved =
-                conclusion.has_switched_over() || !self.kind.moves_away() && cx.layout.has_client_probes();
+                conclusion.has_switched_over() || !kind.moves_away() && cx.layout.has_client_probes();
             let outcome =
                 if has_moved { unobserved(&conclusion, cx.layout.has_client_probes()) } else { outcome };
             return self.finish(outcome, cx);
         };
-        let verification = Verification::new(self.kind, conclusion, before, ended_at.unwrap_or(cx.now));
+        let verification = Verification::new(kind, conclusion, before, self.ended_at);
         if verification.is_empty() {
             self.finish(outcome, cx);
         } else {
@@ -198,7 +317,7 @@ impl ActiveMove {
     }
 
     /// Ends a move that the VRRP process has not completed.
-    pub(super) fn fail(&mut self, outcome: Outcome, cx: &mut Context<'_>) {
+    fn fail(&mut self, outcome: Outcome, cx: &mut Context<'_>) {
         if self.is_automatic() {
             warn!("The automatic switchover has failed: {}", outcome.clone().into_message());
         }
@@ -206,7 +325,7 @@ impl ActiveMove {
     }
 
     /// Records the result of the undo.
-    pub(super) fn record_undo(&mut self, now: Instant, result: Outcome) {
+    fn record_undo(&mut self, now: Instant, result: Outcome) {
         if let Stage::Undoing(failed) = std::mem::replace(&mut self.stage, Stage::Finished) {
             let error = (!result.is_success()).then(|| result.into_message());
             self.enter(Stage::Undone(failed, error), now);
@@ -233,8 +352,8 @@ impl ActiveMove {
         match (std::mem::replace(&mut self.stage, Stage::Finished), observed) {
             (Stage::Before(command), observed) => {
                 let is_own = |group: &&GroupObservation| self.groups.contains(&group.name);
-                let before = observed.map(|groups| groups.iter().filter(is_own).cloned().collect());
-                self.execute(command, before, cx);
+                self.before = observed.map(|groups| groups.iter().filter(is_own).cloned().collect());
+                self.execute(command, cx);
             }
             (Stage::Watching(verification), Some(observed)) => self.watch(verification, at, observed, cx),
             (Stage::Watching(verification), None) => {
@@ -311,7 +430,7 @@ impl ActiveMove {
     }
 
     fn undo_if_possible(&mut self, failed: FailedMove, cx: &mut Context<'_>) {
-        cx.records.record_failure(cx.now, self.kind, &failed);
+        cx.records.record_failure(cx.now, &failed);
         if let Some(obstacle) = failed.obstacle() {
             warn!("{}; the move is not undone, because {obstacle}", failed.summary());
             let outcome = failed.kept(&obstacle);

@@ -34,6 +34,10 @@ impl FailedMove {
         Self { kind, move_text, groups }
     }
 
+    pub(super) fn kind(&self) -> MoveKind {
+        self.kind
+    }
+
     pub(super) fn groups(&self) -> &[WatchedGroup] {
         &self.groups
     }

@@ -1,10 +1,11 @@
 //! The election groups of the configuration: its sync groups, and the instances that are in none.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 use vrrpd_model::config::Model;
 
-use crate::nodes::escape;
+use crate::nodes::{SwitchoverQuery, escape};
 
 /// An election group is identified by its name in observations, which is escaped.
 #[derive(Debug, Default)]
@@ -16,6 +17,7 @@ pub(super) struct Layout {
     with_failover: BTreeSet<String>,
     has_client_probes: bool,
     has_nodes: bool,
+    advert_timeout: Duration,
 }
 
 impl Layout {
@@ -23,6 +25,7 @@ impl Layout {
         let mut layout = Self {
             has_client_probes: !model.client_probes.is_empty(),
             has_nodes: !model.global.nodes.is_empty(),
+            advert_timeout: SwitchoverQuery::advert_timeout(model),
             ..Self::default()
         };
         if !layout.can_observe() {
@@ -50,6 +53,11 @@ impl Layout {
 
     pub(super) fn has_nodes(&self) -> bool {
         self.has_nodes
+    }
+
+    /// Returns how long the control process may wait for an advert before it polls for the end of a maintenance or hold.
+    pub(super) fn advert_timeout(&self) -> Duration {
+        self.advert_timeout
     }
 
     /// Whether this node can learn the result of any client probe. Otherwise the layout is empty.

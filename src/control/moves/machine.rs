@@ -4,22 +4,19 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{info, warn};
+use tracing::warn;
 use vrrpd_model::config::Model;
-use vrrpd_model::text::visible;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply};
 use vrrpd_proto::health::Problem;
 
 use super::active_move::{ActiveMove, Context, OBSERVATION_INTERVAL};
-use super::kind::MoveKind;
 use super::layout::Layout;
 use super::observations::Observations;
-use super::outcome::{Conclusion, outcome_of};
-use super::peer_checks::{CheckResult, PeerChecks};
+use super::outcome::Conclusion;
 use super::records::{MoveRecords, MoveStatus};
 use super::step::{MoveRequest, Step};
-use crate::api::{Outcome, RefusalReason};
+use crate::api::Outcome;
 use crate::nodes::{GroupObservation, Outage, SwitchoverAnswer};
 
 /// How often groups with `failover` are observed. A master then knows of a failing probe within a second.
@@ -33,7 +30,6 @@ pub struct Moves {
     layout: Layout,
     /// The commands that wait for the result of an earlier, equal one.
     queued: Vec<MoveRequest>,
-    peer_checks: PeerChecks,
     moves: Vec<ActiveMove>,
     records: MoveRecords,
     observations: Observations,
@@ -53,7 +49,6 @@ impl Moves {
 
     pub fn configure(&mut self, model: &Model) {
         self.layout = Layout::of(model);
-        self.peer_checks.configure(model);
         self.records.configure(&self.layout);
         self.has_changed = true;
     }
@@ -74,10 +69,7 @@ impl Moves {
 
     /// Whether a move is in progress that an upgrade would interrupt.
     pub fn is_busy(&self) -> bool {
-        self.peer_checks.is_busy()
-            || !self.queued.is_empty()
-            || self.moves.iter().any(|one| !one.is_finished() && !one.awaits_drain())
-            || !self.steps.is_empty()
+        !self.queued.is_empty() || self.moves.iter().any(ActiveMove::is_busy) || !self.steps.is_empty()
     }
 
     /// Takes an operator command. A [`Step::Refuse`] or [`Step::Reply`] with its ID follows.
@@ -86,27 +78,13 @@ impl Moves {
             return self.queued.push(request);
         }
 
-        let MoveRequest { command, kind, to, is_forced } = request;
-        if moves_vips(command.action) {
-            for group in self.layout.select(&command.names) {
+        if moves_vips(request.command.action) {
+            for group in self.layout.select(&request.command.names) {
                 self.records.clear_result(&group);
             }
-            self.has_changed = true;
         }
-        // Only other nodes can probe the VIPs that return to this one.
-        if let Some(kind) = kind.filter(|kind| kind.moves_away() || self.layout.has_nodes()) {
-            let (moves, cx) = self.moves_and_context(now);
-            moves.push(ActiveMove::new(kind, &command, &cx));
-        }
-
-        let result = if is_forced {
-            Some(CheckResult::Execute(command))
-        } else {
-            self.peer_checks.before(now, command, to)
-        };
-        if let Some(result) = result {
-            self.apply_check(now, result);
-        }
+        let (moves, mut cx) = self.moves_and_context(now);
+        moves.push(ActiveMove::of_command(request, &mut cx));
     }
 
     fn must_wait(&self, request: &MoveRequest) -> bool {
@@ -122,24 +100,17 @@ impl Moves {
 
     /// Records the answer to a [`Step::Ask`].
     pub fn record_answer(&mut self, id: u32, answer: SwitchoverAnswer) {
-        self.peer_checks.record(id, answer);
+        if let Some(active) = find(&mut self.moves, id) {
+            active.record_answer(answer);
+        }
     }
 
     /// Records the VRRP process's reply to a [`Step::Execute`].
     pub fn record_reply(&mut self, now: Instant, id: u32, reply: OperatorReply) {
-        self.has_changed = true;
-        if let Some(active) = find(&mut self.moves, id) {
-            if active.is_undoing() {
-                return active.record_undo(now, outcome_of(&reply));
-            }
-            active.record_end(now);
-            // The verification shows whether the new master is complete, and clients must not wait for a silent node.
-            if active.is_automatic() {
-                return self.conclude(now, id, Conclusion::unreported(reply));
-            }
-        }
-        if let Some(conclusion) = self.peer_checks.after(now, id, reply) {
-            self.conclude(now, id, conclusion);
+        let (moves, mut cx) = self.moves_and_context(now);
+        match find(moves, id) {
+            Some(active) => active.record_reply(reply, &mut cx),
+            None => cx.steps.push_back(Step::Reply(id, Conclusion::unreported(reply).unverified_outcome())),
         }
     }
 
@@ -147,9 +118,8 @@ impl Moves {
     pub fn record_error(&mut self, now: Instant, id: u32, error: Outcome) {
         let (moves, mut cx) = self.moves_and_context(now);
         match find(moves, id) {
-            Some(active) if active.is_undoing() => active.record_undo(now, error),
-            Some(active) if active.is_automatic() => active.fail(error, &mut cx),
-            _ => self.refuse(id, error),
+            Some(active) => active.record_error(error, &mut cx),
+            None => cx.steps.push_back(Step::Refuse(id, error)),
         }
     }
 
@@ -163,7 +133,7 @@ impl Moves {
     /// Returns when to call [`Self::next_step`] again, after it has returned `None`.
     pub fn deadline(&self) -> Option<Instant> {
         let observation = self.observations.timeout().or_else(|| self.next_observation());
-        Instant::earliest(&[self.peer_checks.deadline(), observation])
+        self.moves.iter().filter_map(ActiveMove::query_deadline).chain(observation).min()
     }
 
     /// Returns what the supervisor must do now. Call it after every other method, until it returns `None`.
@@ -175,48 +145,14 @@ impl Moves {
         for request in std::mem::take(&mut self.queued) {
             self.begin(now, request);
         }
-        while let Some(result) = self.peer_checks.step(now) {
-            self.apply_check(now, result);
+        let is_due = |active: &ActiveMove| active.query_deadline().is_some_and(|at| at <= now);
+        while let Some(index) = self.moves.iter().position(is_due) {
+            let (moves, mut cx) = self.moves_and_context(now);
+            moves[index].advance_query(&mut cx);
         }
 
         // First, so that no node and no command sees the effect of a step without its status.
         self.publish().or_else(|| self.steps.pop_front()).or_else(|| self.request_observation(now))
-    }
-
-    fn apply_check(&mut self, now: Instant, result: CheckResult) {
-        match result {
-            CheckResult::Ask(id, query) => self.steps.push_back(Step::Ask(id, query)),
-            CheckResult::Execute(command) => {
-                let (moves, mut cx) = self.moves_and_context(now);
-                match find(moves, command.id) {
-                    Some(active) => active.begin(command, &mut cx),
-                    None => cx.steps.push_back(Step::Execute(command)),
-                }
-            }
-            CheckResult::Refuse(id, message) => {
-                info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
-                self.refuse(id, Outcome::Failed(message));
-            }
-            CheckResult::UnknownNode(id, message) => {
-                self.refuse(id, Outcome::refused(RefusalReason::UnknownName, message))
-            }
-            CheckResult::Conclude(id, conclusion) => self.conclude(now, id, conclusion),
-        }
-    }
-
-    fn refuse(&mut self, id: u32, outcome: Outcome) {
-        self.peer_checks.finish(id);
-        self.moves.retain(|one| one.id() != id);
-        self.steps.push_back(Step::Refuse(id, outcome));
-    }
-
-    fn conclude(&mut self, now: Instant, id: u32, conclusion: Conclusion) {
-        self.peer_checks.finish(id);
-        let (moves, mut cx) = self.moves_and_context(now);
-        match find(moves, id) {
-            Some(active) => active.conclude(conclusion, &mut cx),
-            None => cx.steps.push_back(Step::Reply(id, conclusion.unverified_outcome())),
-        }
     }
 
     fn apply_observation(&mut self, now: Instant, at: Instant, observed: Option<&[GroupObservation]>) {
@@ -271,9 +207,7 @@ impl Moves {
 
         self.records.clear_result(&group.name);
         let (moves, mut cx) = self.moves_and_context(now);
-        let mut active = ActiveMove::new(MoveKind::Failover, &command, &cx);
-        active.execute(command, Some(vec![group.clone()]), &mut cx);
-        moves.push(active);
+        moves.push(ActiveMove::automatic(command, group.clone(), &mut cx));
     }
 
     /// Returns when the groups with `failover` or with a warning are due, if there are any.

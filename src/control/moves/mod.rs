@@ -5,6 +5,8 @@
 //! each [`Step`]. A command only receives the result, so a move ends in the same way if its client disconnects.
 
 mod active_move;
+#[cfg(test)]
+mod command_tests;
 mod failed_move;
 mod failover;
 mod kind;
@@ -12,9 +14,11 @@ mod layout;
 mod machine;
 mod observations;
 mod outcome;
-mod peer_checks;
+mod peer_query;
+mod precheck;
 mod records;
 mod step;
+mod takeover;
 #[cfg(test)]
 mod tests;
 mod verification;
@@ -23,6 +27,6 @@ mod watched_group;
 pub use self::kind::MoveKind;
 pub use self::machine::Moves;
 pub use self::outcome::outcome_of;
-pub use self::peer_checks::POLL_TIMEOUT;
+pub use self::peer_query::POLL_TIMEOUT;
 pub use self::records::{MoveRecords, MoveStatus};
 pub use self::step::{MoveRequest, Step};

@@ -82,8 +82,8 @@ impl MoveRecords {
     }
 
     /// Records what a failed move shows about the new masters.
-    pub(super) fn record_failure(&mut self, now: Instant, kind: MoveKind, failed: &FailedMove) {
-        if kind == MoveKind::Failover {
+    pub(super) fn record_failure(&mut self, now: Instant, failed: &FailedMove) {
+        if failed.kind() == MoveKind::Failover {
             for group in failed.groups().iter().filter(|group| group.status() == Status::Unanswered) {
                 self.failover(group.name()).suspend(now);
             }

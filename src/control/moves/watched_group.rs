@@ -8,11 +8,9 @@ use vrrpd_proto::track::ClientProbeMonitor;
 use vrrpd_proto::vrrp::AdminState;
 
 use super::kind::MoveKind;
+use super::takeover::TAKEOVER_TIMEOUT;
 use crate::api::Timestamp;
 use crate::nodes::{Evidence, GroupObservation, Role};
-
-/// Limit on the wait for this node's takeover, which may depend on a lease or on fencing.
-const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {

@@ -10,7 +10,6 @@ mod commands;
 mod holds;
 mod message;
 mod peer_watch;
-mod reclaim;
 mod service_move;
 mod services;
 mod switchover;

@@ -10,7 +10,6 @@ use super::message::{
     Abort, AdminOverride, DegradedPeer, IncompletePeer, MoveMethod, OperatorAction, OperatorCommand,
     TargetOutcome,
 };
-use super::reclaim::{Reclaim, ReclaimCause};
 use super::service_move::ServiceMove;
 use super::unheard::REPORT_VALIDITY;
 use super::view::{CommandEffect, CommandView, ElectionGroup};
@@ -26,6 +25,10 @@ use crate::vrrp::{
 
 /// How much longer an automatic switchover waits for a successor, so that a poll can show one whose adverts are dropped.
 const POLL_TIME: Duration = Duration::from_secs(1);
+/// Time for the peer to receive the advert of an undo and remove the VIPs, before the command returns.
+const SETTLE_TIME: Duration = Duration::from_millis(250);
+/// The same time for a peer that this node does not outrank. A later advert of that peer would win the election.
+const OVERRULING_SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// How a command moves the VIPs away from this node.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +93,20 @@ enum Stage {
     /// This node waits to become MASTER again after `vrrpd switchover --back`.
     Returning,
     /// This node is taking the VIPs back from a peer that does not serve them.
-    Reclaiming(Reclaim),
+    Reclaiming {
+        cause: ReclaimCause,
+        /// Whether the peer is still removing the VIPs. Afterwards, this node awaits its lease or its services.
+        is_settling: bool,
+    },
+}
+
+/// Why the VIPs are taken back.
+#[derive(Debug)]
+enum ReclaimCause {
+    /// The supervisor undoes a move.
+    Undo,
+    Degraded(DegradedPeer),
+    Incomplete(IncompletePeer),
 }
 
 impl Switchover {
@@ -211,7 +227,7 @@ impl Switchover {
     /// Begins to undo a move to a peer, by taking the VIPs back at once.
     pub(super) fn reclaim(mut self, group: ElectionGroup<'_>, out: &mut Vec<CommandEffect>) -> Self {
         let overrules = group.admin_override().is_automatic_hold() && !group.outranks_master();
-        self.stage = Stage::Reclaiming(Reclaim::begin(self.since, ReclaimCause::Undo, overrules, group, out));
+        self.begin_reclaim(self.since, ReclaimCause::Undo, overrules, group, out);
         self
     }
 
@@ -245,13 +261,7 @@ impl Switchover {
         if let Some(deadline) = self.vip_deadline() {
             return deadline;
         }
-        match &self.stage {
-            Stage::Services(services) => services.deadline(),
-            Stage::Reclaiming(reclaim) => reclaim.deadline(),
-            Stage::Stopping | Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning => {
-                self.until
-            }
-        }
+        self.service_move().map_or(self.until, ServiceMove::deadline)
     }
 
     fn vip_deadline(&self) -> Option<Instant> {
@@ -288,9 +298,11 @@ impl Switchover {
         match &self.stage {
             Stage::Stopping => true,
             Stage::Services(services) => services.is_stopping(),
-            Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning | Stage::Reclaiming(_) => {
-                false
-            }
+            Stage::Yielding
+            | Stage::Offered
+            | Stage::Released
+            | Stage::Returning
+            | Stage::Reclaiming { .. } => false,
         }
     }
 
@@ -301,7 +313,7 @@ impl Switchover {
 
     /// Whether the command waits for the instances to become MASTER again.
     pub(crate) fn is_returning(&self) -> bool {
-        matches!(self.stage, Stage::Returning | Stage::Reclaiming(_))
+        matches!(self.stage, Stage::Returning | Stage::Reclaiming { .. })
     }
 
     fn service_move(&self) -> Option<&ServiceMove> {
@@ -316,7 +328,7 @@ impl Switchover {
     /// deadline has passed. Clears the record of the state change.
     pub(super) fn take_due(&mut self, now: Instant) -> bool {
         // A switchover with services is always due, because their progress does not call `touch`.
-        let follows_services = matches!(self.stage, Stage::Services(_) | Stage::Reclaiming(_));
+        let follows_services = matches!(self.stage, Stage::Services(_) | Stage::Reclaiming { .. });
         std::mem::take(&mut self.is_touched) || now >= self.deadline() || follows_services
     }
 
@@ -391,8 +403,7 @@ impl Switchover {
             "({}) handover aborted: {} has priority {}, so its checks are probably failing; taking the VIP back",
             self.name, peer.address, peer.priority
         );
-        let reclaim = Reclaim::begin(now, ReclaimCause::Degraded(peer), false, group, out);
-        self.abort(reclaim, out);
+        self.begin_reclaim(now, ReclaimCause::Degraded(peer), false, group, out);
     }
 
     /// Undoes the move to a peer that lacks a VIP. `own_priority` is this node's before the switchover.
@@ -410,20 +421,60 @@ impl Switchover {
         let overrules = peer.priority >= own_priority;
 
         let cause = ReclaimCause::Incomplete(peer);
-        let reclaim = if is_futile {
-            Reclaim::futile(now, cause, group, out)
+        if is_futile {
+            out.push(group.set_state(AdminOverride::default()));
+            self.enter_last_stage(Stage::Reclaiming { cause, is_settling: false }, now, out);
         } else {
-            Reclaim::begin(now, cause, overrules, group, out)
-        };
-        self.abort(reclaim, out);
+            self.begin_reclaim(now, cause, overrules, group, out);
+        }
     }
 
-    fn abort(&mut self, reclaim: Reclaim, out: &mut Vec<CommandEffect>) {
+    /// Begins to take the VIPs back from a peer. With `overrules`, that succeeds even if this node does not outrank it.
+    fn begin_reclaim(
+        &mut self,
+        now: Instant,
+        cause: ReclaimCause,
+        overrules: bool,
+        group: ElectionGroup<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) {
+        out.push(group.set_state(AdminOverride::default()));
+        out.extend(group.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
+        out.push(CommandEffect::Reclaim(group.slots().to_vec()));
+
+        let settle_time = if overrules { OVERRULING_SETTLE_TIME } else { SETTLE_TIME };
+        self.enter_last_stage(Stage::Reclaiming { cause, is_settling: true }, now + settle_time, out);
+    }
+
+    fn enter_last_stage(&mut self, stage: Stage, until: Instant, out: &mut Vec<CommandEffect>) {
         if self.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }
         self.vip_check = None;
-        self.stage = Stage::Reclaiming(reclaim);
+        self.stage = stage;
+        self.until = until;
+    }
+
+    /// Returns the command's outcome once this node holds the VIPs again, or has failed to take them back.
+    fn advance_reclaim(&mut self, now: Instant, group: ElectionGroup<'_>) -> Option<TargetOutcome> {
+        let Stage::Reclaiming { cause, is_settling } = &mut self.stage else { return None };
+        let takeovers = group.takeovers();
+        if *is_settling {
+            if now < self.until {
+                return None;
+            }
+            *is_settling = false;
+            self.until = now + group.return_timeout() + takeovers.time_to_take_over();
+        }
+
+        let is_back = group.is_fully_up();
+        let has_failed = if group.is_master() { takeovers.is_start_stalled() } else { !group.needs_lease() };
+        (is_back || has_failed || now >= self.until).then(|| match cause {
+            ReclaimCause::Degraded(peer) => TargetOutcome::PeerDegraded { peer: *peer, is_back },
+            ReclaimCause::Incomplete(peer) => TargetOutcome::PeerLacksVips { peer: peer.clone(), is_back },
+            ReclaimCause::Undo if is_back => TargetOutcome::IsMaster,
+            ReclaimCause::Undo => group.stays_backup(now),
+        })
     }
 
     /// Advances the switchover, and returns its outcome when it is over.
@@ -438,8 +489,8 @@ impl Switchover {
             return Some(TargetOutcome::Removed);
         }
         let group = ElectionGroup::new(view, &slots);
-        if let Stage::Reclaiming(reclaim) = &mut self.stage {
-            return reclaim.advance(now, group);
+        if let Stage::Reclaiming { .. } = self.stage {
+            return self.advance_reclaim(now, group);
         }
         if self.vip_deadline().is_some() {
             return None;
@@ -487,7 +538,7 @@ impl Switchover {
         let elapsed = now.since(self.since);
         let handed_over = |outage| TargetOutcome::Moved(master, outage, group.failback(&self.final_state));
         match self.stage {
-            Stage::Services(_) | Stage::Reclaiming(_) => None,
+            Stage::Services(_) | Stage::Reclaiming { .. } => None,
             Stage::Stopping | Stage::Yielding if is_master => {
                 is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Yield))
             }
