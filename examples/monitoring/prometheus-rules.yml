@@ -194,7 +194,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot poll the node {{ $labels.node }}"
-          description: "Run `vrrpd nodes` to see the reason. Check that node's `metrics` line and the firewalls between the nodes."
+          description: "Run `vrrpd nodes` to see the reason. Check that node's listener and the firewalls between the nodes."
 
       # A planned move and its return make each node MASTER once, so each planned departure is subtracted. A sync group
       # is reported through the member that leads its changes.

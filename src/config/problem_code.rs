@@ -113,7 +113,7 @@ impl ProblemKind {
             Self::TlsFile { .. } => "tls-file",
             Self::SyncGroup { .. } => "sync-group",
             Self::Takeover { .. } => "takeover",
-            Self::Probe { .. } | Self::ClientProbe { .. } => "probe",
+            Self::Probe { .. } | Self::ClientProbe { .. } | Self::UnrankedInstance { .. } => "probe",
             Self::NoEffectYet { .. } => "no-effect-yet",
             Self::Refused { .. } => "not-supported-yet",
         }

@@ -471,6 +471,12 @@ pub enum ProblemKind {
         /// The cause and the remedy. It is public, so it quotes only keywords and the names of blocks.
         reason: String,
     },
+    /// The `probe` line of an instance cannot rank the node.
+    #[error("this `probe` cannot move the VIPs, so the configuration is rejected: {reason}")]
+    UnrankedInstance {
+        /// The cause and the remedy. It is public, so it quotes only keywords and the names of blocks.
+        reason: String,
+    },
     /// A `probe` line is invalid.
     #[error("invalid `probe`, so the configuration is rejected: {error}")]
     Probe {
@@ -566,7 +572,7 @@ impl ProblemKind {
             // less protection than is configured.
             Self::Refused { .. } | Self::TlsFile { .. } | Self::Takeover { .. } => Consequence::Refused,
             // Without its probe, a check would keep the VIP on a node whose service is down.
-            Self::Probe { .. } => Consequence::Refused,
+            Self::Probe { .. } | Self::UnrankedInstance { .. } => Consequence::Refused,
             Self::LongEnd { .. }
             | Self::IncludeLoop { .. }
             | Self::Substitution { .. }

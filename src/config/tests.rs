@@ -12,6 +12,7 @@ mod limit;
 mod model;
 mod newer_syntax;
 mod process;
+mod ranks;
 mod reference;
 mod repeated;
 mod routing;

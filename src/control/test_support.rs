@@ -41,6 +41,7 @@ pub(crate) fn explain(cache: &StateCache, name: Option<&str>) -> Explanation {
 /// Returns the status of an instance that has no faults, conflicts or services.
 pub(crate) fn instance_status(state: State) -> InstanceStatus {
     InstanceStatus {
+        rank: None,
         group_master: None,
         client_probe: None,
         drain: None,

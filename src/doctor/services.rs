@@ -35,7 +35,8 @@ impl<'a> Services<'a> {
     pub(super) fn new(model: &Model, observation: &'a Observation) -> Self {
         let (global, mut ports) = (&model.global, BTreeMap::<_, Ports>::new());
         for &Listener { address, port, protocol } in &observation.listeners {
-            let is_metrics = global.metrics.addresses.iter().any(|own| own.port() == port);
+            let is_metrics =
+                global.metrics.addresses.iter().chain(&global.nodes).any(|own| own.port() == port);
             if port < FIRST_EPHEMERAL_PORT && !HOST_PORTS.contains(&port) && !is_metrics {
                 ports.entry(address).or_default().insert((port, protocol));
             }

@@ -166,7 +166,7 @@ fn test_command(scripts: &mut Scripts, snapshot: &Snapshot, tracked: &TrackScrip
     match &check.settings().test {
         Test::Run(command) => scripts.command_line(command),
         Test::Readable(path) => Some(format!("<{path}")),
-        Test::Probes(probes) => Some(Probe::summary(probes)),
+        Test::Probes(probes) | Test::Ranking(probes) => Some(Probe::summary(probes)),
     }
 }
 

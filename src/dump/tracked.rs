@@ -15,7 +15,7 @@ pub(super) fn write_script(page: &mut Page, with_state: bool, check: &ScriptMoni
             (page.scripts().command_line(command).unwrap_or_default(), command.account.as_ref())
         }
         Test::Readable(path) => (format!("<{path}"), None),
-        Test::Probes(probes) => (Probe::summary(probes), None),
+        Test::Probes(probes) | Test::Ranking(probes) => (Probe::summary(probes), None),
     };
     page.object("VRRP Script", &script.name);
     page.field("Command", command);

@@ -89,7 +89,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         announce: "garp_*", skip_check_adv_addr: "skip_check_adv_addr", lower_prio_no_advert: "lower_prio_no_advert",
         higher_prio_send_advert: "higher_prio_send_advert", owner_ignore_adverts: "owner_ignore_adverts",
         timer_expired_backup: "timer_expired_backup", strict: "strict_mode", accept: "accept",
-        fast_handover: "fast_handover", drain_connections: "drain_connections",
+        fast_handover: "fast_handover", is_ranked: "probe", drain_connections: "drain_connections",
         receive_buffer: "kernel_rx_buf_size", addresses: "virtual_ipaddress", repeated: "virtual_ipaddress",
         excluded: "virtual_ipaddress_excluded"
     } except {

@@ -342,3 +342,10 @@ fn a_code_does_not_allow_a_related_code() {
     assert_eq!(check(unchecked_master).status.code(), Some(5));
     assert!(run(unchecked_master, "check --cluster").status.success());
 }
+
+#[test]
+fn a_probe_line_on_only_one_node_fails_the_check() {
+    let output = check(Backup("advert_int 1", "advert_int 1\nprobe tcp 127.0.0.1:80"));
+    assert_eq!(output.status.code(), Some(5));
+    assert!(format!("{output:?}").contains("ranks-differ"), "{output:?}");
+}

@@ -6,7 +6,7 @@ use vrrpd_model::config::ExtraAnnouncements;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GarpDefaults {
     pub(crate) delay: u32,
-    pub(crate) repeat: u32,
+    pub(crate) repeat: Option<u32>,
     pub(crate) refresh: u32,
     pub(crate) refresh_repeat: u32,
     pub(crate) lower_prio_delay: Option<u32>,
@@ -14,11 +14,18 @@ pub(crate) struct GarpDefaults {
     pub(crate) extra: Option<ExtraAnnouncements>,
 }
 
+impl GarpDefaults {
+    /// Returns `vrrp_garp_master_repeat`, or its default.
+    pub(crate) fn repeat(&self) -> u32 {
+        self.repeat.unwrap_or(5)
+    }
+}
+
 impl Default for GarpDefaults {
     fn default() -> Self {
         Self {
             delay: 5,
-            repeat: 5,
+            repeat: None,
             refresh: 0,
             refresh_repeat: 1,
             lower_prio_delay: None,

@@ -20,9 +20,11 @@ pub(crate) struct GlobalDraft {
     pub(crate) garp: GarpDefaults,
     /// Minimum intervals between address announcements (`vrrp_garp_interval`, `vrrp_gna_interval`).
     pub(crate) announce_gaps: Gaps,
+    /// Whether there is a `vrrp_garp_interval` line, which overrides the interval that `probe` implies.
+    pub(crate) has_garp_interval: bool,
     pub(crate) lower_prio_no_advert: bool,
     pub(crate) higher_prio_send_advert: bool,
-    pub(crate) fast_handover: bool,
+    pub(crate) fast_handover: Option<bool>,
     pub(crate) drain_connections: Option<Duration>,
     pub(crate) owner_ignore_adverts: bool,
     pub(crate) check_unicast_src: bool,

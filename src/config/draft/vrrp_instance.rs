@@ -105,6 +105,8 @@ pub(crate) struct InstanceDraft {
     pub(crate) fast_handover: Option<bool>,
     pub(crate) drain_connections: Option<Duration>,
     pub(crate) client_probes: Vec<ClientProbeLine>,
+    /// The valid `probe` lines, in file order.
+    pub(crate) probes: Vec<Located<Probe>>,
     /// Whether the block lists any VIP, even on a line that was rejected.
     pub(crate) lists_vips: bool,
     pub(crate) vmac_xmit_base: Option<Position>,

@@ -133,6 +133,13 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             Ok(())
         }),
         // Free text only follows a URL, and `Disclosure` hides the values of every line that has one.
+        Row::words("probe", probe::USAGE, |d, l| {
+            let value = probe::parse(l)?;
+            d.probes.push(Located { value, position: l.position() });
+            Ok(())
+        })
+        .quotable()
+        .bare_is_allowed(),
         Row::words("client_probe", probe::USAGE, probe::parse_client_probe).quotable().bare_is_allowed(),
         Row::entries(
             "virtual_routes",

@@ -363,7 +363,7 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "nodes-without-metrics",
         title: "the other nodes cannot poll this node",
-        why: "Nodes poll each other at their `metrics` listeners. A node without a listener at its address in `nodes` \
+        why: "A `metrics` line replaces the listener that `nodes` opens. A node without a listener at its address in `nodes` \
               is unknown to the others, and a master does not count it as a standby.",
         example: "global_defs {\n    metrics 127.0.0.1:9165\n    nodes 10.0.0.1:9165 10.0.0.2:9165\n}",
         remedy: "Add this node's address and port from `nodes` to `metrics`, and remove `control off`. Allow the lint \
@@ -443,6 +443,14 @@ pub static ALL: &[Lint] = &[
         example: "vrrp_script chk {\n    @vrrpd probe tcp 127.0.0.1:80\n}",
         remedy: "Add a `script` that performs the same check. vrrpd never runs it, so the program need not be \
               installed there. Allow this lint if no node runs keepalived.",
+    },
+    Lint {
+        code: "ranks-differ",
+        title: "only some nodes have a `probe` line in the instance",
+        why: "A node with that line has a priority of at most 5 for 30 s after a failure. A node without it then keeps \
+              the VIPs, even if its own service is down.",
+        example: "a.conf: vrrp_instance web { probe tcp 127.0.0.1:80 ... }\nb.conf: vrrp_instance web { ... }",
+        remedy: "Give the instance the same `probe` line on every node.",
     },
     Lint {
         code: "readable-password",

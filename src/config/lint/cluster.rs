@@ -46,6 +46,9 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
     traffic::compare(nodes, &comparison, &mut cluster.findings);
     compare_instances(nodes, &comparison, &mut cluster.findings);
     super::nodes::compare_listeners(nodes, &mut cluster.findings);
+    for (node, finding) in &mut cluster.findings {
+        finding.locate_instance_probe(nodes[*node].model);
+    }
     cluster.errors.retain(|(_, error)| !is_allowed(nodes, error));
     cluster.findings.retain(|(_, finding)| !is_allowed(nodes, finding));
     cluster

@@ -78,7 +78,7 @@ impl Destination {
     /// Returns the destinations that decide the result of `test`, as far as the configuration shows them.
     pub(super) fn all_of(test: &Test) -> Vec<Self> {
         match test {
-            Test::Probes(probes) => probes.iter().flat_map(of_probe).collect(),
+            Test::Probes(probes) | Test::Ranking(probes) => probes.iter().flat_map(of_probe).collect(),
             Test::Readable(path) => of_device(path).into_iter().collect(),
             Test::Run(command) => of_command_line(CommandLine::new(&command.argv)),
         }

@@ -34,6 +34,7 @@ pub const MEMBERS: &[&str] = &[
     "odd-character-in-command",
     "peers-one-sided",
     "probe-of-own-vip",
+    "ranks-differ",
     "routes-differ",
     "rules-differ",
     "server-group-too-large",

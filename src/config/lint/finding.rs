@@ -1,6 +1,6 @@
 //! The input and result types of the lints.
 
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, VrrpScript};
 
 /// A lint result, with the block and keyword that it refers to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -27,6 +27,19 @@ impl Finding {
     /// Creates a finding for a keyword of the `vrrp_script` block `name`.
     pub(super) fn of_script(name: &str, code: &'static str, keyword: &'static str, text: String) -> Self {
         Self { code, block: "vrrp_script", name: name.to_owned(), keyword, text }
+    }
+
+    /// Moves a finding about the check of an instance's `probe` lines to that instance, because the check has no block.
+    pub(super) fn locate_instance_probe(&mut self, model: &Model) {
+        if self.block != "vrrp_script" {
+            return;
+        }
+        let check = model.scripts.iter().find(|script| script.name == self.name);
+        if let Some(instance) = check.and_then(VrrpScript::ranked_instance) {
+            self.block = "vrrp_instance";
+            self.name = instance.to_owned();
+            self.keyword = "probe";
+        }
     }
 }
 

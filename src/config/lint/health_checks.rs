@@ -95,7 +95,7 @@ impl<'m> Script<'m> {
 fn command_line(script: &VrrpScript) -> Option<CommandLine<'_>> {
     match &script.test {
         Test::Run(command) => Some(CommandLine::new(&command.argv)),
-        Test::Readable(_) | Test::Probes(_) => None,
+        Test::Readable(_) | Test::Probes(_) | Test::Ranking(_) => None,
     }
 }
 

@@ -104,5 +104,11 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);
     nodes::lint(model, &mut found);
+
+    if model.instances.iter().any(|instance| instance.is_ranked) {
+        for finding in &mut found {
+            finding.locate_instance_probe(model);
+        }
+    }
     found
 }

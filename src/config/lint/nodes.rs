@@ -16,11 +16,10 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let advice = match listeners.first() {
         _ if nodes.is_empty() => return,
         _ if !model.global.control => "`control off` closes its metrics listeners; remove that line",
-        None => "it has no `metrics` listener; add `metrics` with this node's address from `nodes`",
         Some(_) if !is_listed => {
             "`nodes` lists none of its `metrics` addresses; use the same address and port in both"
         }
-        Some(_) => return,
+        _ => return,
     };
     found.push(Finding {
         code: "nodes-without-metrics",

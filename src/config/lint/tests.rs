@@ -309,7 +309,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
                 instance("a", 1, &VIP.replace("/24", "/24 dev eth1"))
             ),
         ),
-        ("nodes-without-metrics", nodes(""), nodes("metrics 10.0.0.1:9165")),
+        ("nodes-without-metrics", nodes("control off"), nodes("")),
         ("nodes-without-metrics", nodes("metrics 127.0.0.1:9165"), nodes("metrics 0.0.0.0:9165")),
         ("nodes-without-metrics", nodes("metrics 0.0.0.0:9166"), nodes("metrics [::1]:1 10.0.0.2:9165")),
         ("nodes-without-metrics", nodes("metrics 0.0.0.0:9165\n control off"), nodes("metrics 0.0.0.0:9165")),
@@ -352,6 +352,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "nodes-differ",
         "nothing-to-run",
         "prefix-differs",
+        "ranks-differ",
         "readable-password",
         "routes-differ",
         "rules-differ",

@@ -57,7 +57,7 @@ pub(super) fn complete(
 fn polling_problem(model: &Model) -> Option<&'static str> {
     if model.global.nodes.is_empty() {
         return Some(
-            "without `nodes` a master cannot read the probe results of the other nodes; add `metrics` and `nodes` to \
+            "without `nodes` a master cannot read the probe results of the other nodes; add `nodes` to \
              `global_defs`",
         );
     }

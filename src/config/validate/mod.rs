@@ -14,6 +14,7 @@ mod model;
 mod notification;
 mod permissions;
 mod port_rule;
+mod ranks;
 mod script_content;
 mod scripts;
 mod shrinking_drain;

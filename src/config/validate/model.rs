@@ -10,7 +10,7 @@ use vrrpd_model::units::IfName;
 use super::global_scripts::ConfiguredBlocks;
 use super::shrinking_drain::ShrinkingDrain;
 use super::{
-    client_probes, conflict, fast_handover, fifos, global_scripts, instance, links, scripts, statics,
+    client_probes, conflict, fast_handover, fifos, global_scripts, instance, links, ranks, scripts, statics,
     sync_daemon, sync_group, takeover, tls_client, virtual_server,
 };
 use crate::context::Context;
@@ -56,7 +56,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     // Resolve groups first, so that the notify scripts of dropped groups are not checked.
     let mut sync_groups = sync_group::resolve(sync_groups, &mut instances, context);
     let notify = notify_drafts(&mut instances, &mut sync_groups);
-    let (scripts, formerly_ignored_checks) = scripts::complete(scripts, notify, &global, context);
+    let (mut scripts, formerly_ignored_checks) = scripts::complete(scripts, notify, &global, context);
     let usable_scripts: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
 
     resolve_mail_alerts(&mut global);
@@ -66,6 +66,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
     let polled = polled_interfaces(&instances, all_polled);
     let client_probe_lines = client_probes::take_from_instances(&mut instances);
+    let probe_lines = ranks::take_from_instances(&mut instances, &mut global);
     let CompletedInstances { mut instances, with_rejected_vips } =
         complete_instances(instances, &usable_scripts, &global, context);
 
@@ -73,6 +74,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let statics = statics::complete(statics, &track_groups, &mut instances);
     let sync_groups = sync_group::complete(sync_groups, &mut instances, &usable_scripts, &global, context);
     let takeovers = takeover::complete(services, takeovers, &instances, &sync_groups, context);
+    let omitted_scripts = std::mem::take(&mut context.defined.omitted_scripts);
+    let omitted_scripts = omitted_scripts.finish(&usable_scripts, &instances, &sync_groups);
+    scripts.extend(ranks::complete(probe_lines, &mut instances, &sync_groups, &takeovers, context));
     fast_handover::resolve(&mut instances, &sync_groups, &takeovers);
     global.model.has_fast_handover = instances.iter().any(|instance| instance.fast_handover);
     global.model.has_drain_connections =
@@ -93,6 +97,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         // The parser and the validation steps have already applied these fields.
         vrrp: _,
         garp: _,
+        has_garp_interval: _,
         lower_prio_no_advert: _,
         higher_prio_send_advert: _,
         fast_handover: _,
@@ -116,8 +121,6 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         scripts: _,
     } = global;
     let announce_limits = AnnounceLimits { alone: announce_gaps, groups: garp_groups };
-    let omitted_scripts = std::mem::take(&mut context.defined.omitted_scripts);
-    let omitted_scripts = omitted_scripts.finish(&usable_scripts, &instances, &sync_groups);
 
     if needs_vrrpd {
         checks_without_script.clear();

@@ -26,7 +26,7 @@ pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<
             }
             stays
         }
-        Test::Readable(_) | Test::Probes(_) => true,
+        Test::Readable(_) | Test::Probes(_) | Test::Ranking(_) => true,
     });
     let of_groups = sync_groups.iter_mut().map(|group| &mut group.notify);
     let notify = instances.iter_mut().map(|instance| &mut instance.notify).chain(of_groups);

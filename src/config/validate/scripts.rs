@@ -93,7 +93,7 @@ fn check_script(
     context: &mut Context<'_>,
 ) -> Result<(), Option<BadProgram>> {
     let command = match &script.test {
-        Test::Readable(_) | Test::Probes(_) => return Ok(()),
+        Test::Readable(_) | Test::Probes(_) | Test::Ranking(_) => return Ok(()),
         Test::Run(command) => command,
     };
     if lacks_user(command, global, context) {

@@ -43,7 +43,7 @@ pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub use states::{
     BfdState, CheckOutcome, CheckState, ClientProbeState, DrainRole, HistoryState, InstanceState, MoveState,
-    RealServerState, ReportedServiceState, Verification, VirtualServerState,
+    OwnTestState, RealServerState, ReportedRank, ReportedServiceState, Verification, VirtualServerState,
 };
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,

@@ -1,5 +1,6 @@
 //! The states of instances, checks, services and servers in the API.
 
+use vrrpd_model::units::Rank;
 use vrrpd_proto::balancer::ServerState;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
@@ -43,6 +44,48 @@ open_enum! {
         Passing = "passing",
         /// At least `fall` runs in a row have failed.
         Failing = "failing",
+    }
+}
+
+open_enum! {
+    /// The result of the request of a `client_probe` that a node sends to its own address.
+    OwnTestState {
+        /// A current result is needed, and no run has ended since.
+        Pending = "pending",
+        /// The test fails and has never passed, as when the service listens only on the VIP.
+        Unknown = "unknown",
+        /// The last run has succeeded.
+        Passing = "passing",
+        /// The last run has failed, and an earlier one has succeeded.
+        Failing = "failing",
+    }
+}
+
+open_enum! {
+    /// How well a node serves the clients of an instance.
+    ReportedRank {
+        /// The configured priority applies.
+        Healthy = "healthy",
+        /// The instance's `probe` passes, but has failed in the last 30 s.
+        Recovering = "recovering",
+        /// The instance's `probe` times out.
+        Slow = "slow",
+        /// The node has given way because of a client probe, or has failed the verification of a move.
+        Unserving = "unserving",
+        /// The instance's `probe` is refused, or gets a wrong response.
+        Dead = "dead",
+    }
+}
+
+impl From<Rank> for ReportedRank {
+    fn from(rank: Rank) -> Self {
+        match rank {
+            Rank::Healthy => Self::Healthy,
+            Rank::Recovering => Self::Recovering,
+            Rank::Slow => Self::Slow,
+            Rank::Unserving => Self::Unserving,
+            Rank::Dead => Self::Dead,
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use super::moves::LastMove;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
 use super::states::InstanceState;
+use super::states::ReportedRank;
 use super::vip::VipStatus;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
@@ -126,6 +127,9 @@ pub struct Instance {
     pub priority: u8,
     /// The `priority` in the configuration.
     pub configured_priority: u8,
+    /// The node's rank. Omitted for an instance without a `probe` line, unless the node is unserving.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rank: Option<ReportedRank>,
     /// Whether the instance preempts a lower-priority master.
     pub preempt: bool,
     /// The current VRRP master, or `None` if this node is not MASTER and receives no adverts.

@@ -15,9 +15,9 @@ use super::outcome::{Conclusion, outcome_of};
 use super::peer_query::{POLL_TIMEOUT, PeerQuery};
 use super::precheck::{self, Precheck};
 use super::records::MoveRecords;
-use super::step::{MoveRequest, Step};
+use super::step::{MoveRequest, ServiceWatch, Step};
 use super::takeover::Takeover;
-use super::verification::{Verdict, Verification, unobserved};
+use super::verification::{Verdict, Verification, unobserved, unprobed};
 use crate::api::Outcome;
 use crate::nodes::{GroupObservation, SwitchoverAnswer, SwitchoverQuery};
 
@@ -41,6 +41,8 @@ pub(super) struct ActiveMove {
     id: u32,
     /// `None` if no client probe verifies the command.
     kind: Option<MoveKind>,
+    /// Whether the command should be verified, but cannot be without `nodes`.
+    lacks_observers: bool,
     names: Vec<String>,
     /// The value of `--to`.
     to: Option<String>,
@@ -84,8 +86,9 @@ impl ActiveMove {
         cx: &mut Context<'_>,
     ) -> Self {
         // Only other nodes can probe the VIPs that return to this one.
-        let kind = kind.filter(|kind| kind.moves_away() || cx.layout.has_nodes());
-        let mut active = Self { to, ..Self::new(kind, &command, cx) };
+        let lacks_observers = kind.is_some_and(|kind| !kind.moves_away()) && !cx.layout.has_nodes();
+        let kind = kind.filter(|_| !lacks_observers);
+        let mut active = Self { to, lacks_observers, ..Self::new(kind, &command, cx) };
         let precheck = if is_forced {
             Precheck::Execute(command)
         } else {
@@ -111,6 +114,7 @@ impl ActiveMove {
         Self {
             id: command.id,
             kind,
+            lacks_observers: false,
             names: command.names.clone(),
             to: None,
             groups: if kind.is_some() { cx.layout.select(&command.names) } else { BTreeSet::new() },
@@ -214,6 +218,9 @@ impl ActiveMove {
     pub(super) fn advance_query(&mut self, cx: &mut Context<'_>) {
         match std::mem::replace(&mut self.stage, Stage::Finished) {
             Stage::Checking(command, PeerQuery::Unsent(_)) => {
+                if command.action == OperatorAction::LeaveMaintenance && cx.layout.has_client_probes() {
+                    self.request_own_tests(cx);
+                }
                 let sent = self.ask(precheck::query(&command, self.to.clone()), cx);
                 self.stage = Stage::Checking(command, sent);
             }
@@ -236,6 +243,12 @@ impl ActiveMove {
             }
             stage => self.stage = stage,
         }
+    }
+
+    fn request_own_tests(&self, cx: &mut Context<'_>) {
+        let groups = cx.layout.select(&self.names);
+        let instances = groups.iter().flat_map(|group| cx.layout.members(group));
+        cx.steps.push_back(Step::Watch(instances.map(|name| ServiceWatch::of_own_test(name)).collect()));
     }
 
     fn ask(&self, query: SwitchoverQuery, cx: &mut Context<'_>) -> PeerQuery {
@@ -296,6 +309,9 @@ impl ActiveMove {
     /// Begins the verification of the executed command, or replies if there is nothing to verify.
     fn conclude(&mut self, conclusion: Conclusion, cx: &mut Context<'_>) {
         let outcome = conclusion.unverified_outcome();
+        if self.lacks_observers && outcome.is_success() {
+            return self.finish(unprobed(&conclusion), cx);
+        }
         let Some(kind) = self.kind else { return self.finish(outcome, cx) };
         if !outcome.is_success() {
             return self.fail(outcome, cx);
@@ -304,10 +320,15 @@ impl ActiveMove {
         let Some(before) = self.before.take() else {
             let has_moved =
                 conclusion.has_switched_over() || !kind.moves_away() && cx.layout.has_client_probes();
-            let outcome =
-                if has_moved { unobserved(&conclusion, cx.layout.has_client_probes()) } else { outcome };
+            let outcome = if has_moved {
+                unobserved(&conclusion, cx.layout.has_client_probes())
+            } else {
+                unprobed(&conclusion)
+            };
             return self.finish(outcome, cx);
         };
+        let outcome =
+            if before.iter().any(GroupObservation::has_probe) { outcome } else { unprobed(&conclusion) };
         let verification = Verification::new(kind, conclusion, before, self.ended_at);
         if verification.is_empty() {
             self.finish(outcome, cx);

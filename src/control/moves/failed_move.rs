@@ -48,7 +48,7 @@ impl FailedMove {
     }
 
     /// Returns the first failed probe of each election group whose new master is known.
-    pub(super) fn unanswered_masters(&self) -> Vec<UnansweredMaster<'_>> {
+    fn unanswered_masters(&self) -> Vec<UnansweredMaster<'_>> {
         let mut found = Vec::new();
         for group in self.groups.iter().filter(|group| group.status() == Status::Unanswered) {
             let Some(holder) = &group.latest().holder else { continue };
@@ -60,6 +60,35 @@ impl FailedMove {
             }
         }
         found
+    }
+
+    /// Returns the new masters that are known to be the cause of their failed probes.
+    pub(super) fn faulty_masters(&self) -> Vec<UnansweredMaster<'_>> {
+        let mut masters = self.unanswered_masters();
+        masters.retain(|master| {
+            master.group.direction() != Direction::Unchanged
+                && master.kind != FailureKind::Local
+                && self.doubt(master).is_none()
+                && (self.kind == MoveKind::Failover || unverified_before(master.group).is_none())
+        });
+        masters
+    }
+
+    /// Describes why this node, whose own service or path fails, cannot judge its successor.
+    fn doubt(&self, master: &UnansweredMaster<'_>) -> Option<String> {
+        let group = master.group;
+        if group.direction() != Direction::Away {
+            return None;
+        }
+        let has_response = matches!(master.kind, FailureKind::Response | FailureKind::Slow);
+        let is_known_to_be_worse = self.kind == MoveKind::Failover && group.trial().is_none();
+        if is_known_to_be_worse || group.latest().fails_own_test && !has_response {
+            Some("this node fails its own test".to_owned())
+        } else if group.latest().holder_serves_others && !has_response {
+            Some(format!("{} passes its own test, and answers other hosts", master.holder))
+        } else {
+            None
+        }
     }
 
     /// Returns why the state before the move is not known to be good, or cannot be restored. One obstacle keeps all
@@ -87,6 +116,8 @@ impl FailedMove {
         } else if latest.has_no_master {
             // Any master is better than none.
             None
+        } else if let Some(doubt) = self.doubt_about(group) {
+            Some(doubt)
         } else if self.kind == MoveKind::Failover {
             // The peer would preempt a node whose priority has fallen since, and move the VIPs a third time.
             has_new_failure.then_some(failing_here).or_else(|| self.own_error())
@@ -99,13 +130,15 @@ impl FailedMove {
             let takes_over = latest.successor.is_some() && latest.successor == group.before().holder;
             (!takes_over)
                 .then(|| format!("{previous} is not known to be healthy and next in the election of {name}"))
-        } else if has_new_failure {
-            Some(failing_here)
         } else {
-            let holder = latest.holder.as_deref().unwrap_or("the new master");
-            (latest.outranks_holder == Some(false))
-                .then(|| format!("this node does not have a higher priority for {name} than {holder}"))
+            has_new_failure.then_some(failing_here)
         }
+    }
+
+    fn doubt_about(&self, group: &WatchedGroup) -> Option<String> {
+        let master =
+            self.unanswered_masters().into_iter().find(|master| master.group.name() == group.name())?;
+        self.doubt(&master)
     }
 
     /// Describes a failure that shows nothing about the new master, because the probe could not even be sent.
@@ -208,7 +241,7 @@ impl FailedMove {
 }
 
 /// Returns an instance that a node probes, and that was not verified before the move.
-pub(super) fn unverified_before(group: &WatchedGroup) -> Option<&str> {
+fn unverified_before(group: &WatchedGroup) -> Option<&str> {
     let is_probed = |evidence: &Evidence| !matches!(evidence, Evidence::NoObserver(_) | Evidence::Awaited(_));
     for (before, (name, evidence)) in group.before().instances.iter().zip(group.evidence()) {
         if !before.is_verified && (is_probed(&before.evidence) || is_probed(evidence)) {
@@ -253,6 +286,7 @@ fn describe_state(group: &GroupObservation) -> String {
         None => "no node is known to be MASTER".to_owned(),
     };
     match group.admin {
+        AdminState::Hold if group.is_unserving => format!("{master}, and this node is unserving"),
         AdminState::Maintenance => format!("{master}, and this node is in maintenance"),
         AdminState::Hold => format!("{master}, and this node does not preempt after its switchover"),
         AdminState::Ordinary | AdminState::Yielding => master,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{ClientProbe, Model};
 
 use crate::nodes::{SwitchoverQuery, escape};
 
@@ -14,7 +14,8 @@ pub(super) struct Layout {
     members: BTreeMap<String, Vec<String>>,
     /// The election group of each instance and sync group.
     groups: HashMap<String, String>,
-    with_failover: BTreeSet<String>,
+    /// The client probes with `failover` of each election group that has any.
+    with_failover: BTreeMap<String, Vec<ClientProbe>>,
     has_client_probes: bool,
     has_nodes: bool,
     advert_timeout: Duration,
@@ -42,7 +43,9 @@ impl Layout {
             layout.members.entry(group.clone()).or_default().push(instance.name.clone());
         }
         for probe in model.client_probes.iter().filter(|probe| probe.failover) {
-            layout.with_failover.extend(layout.groups.get(&probe.instance).cloned());
+            if let Some(group) = layout.groups.get(&probe.instance) {
+                layout.with_failover.entry(group.clone()).or_default().push(probe.clone());
+            }
         }
         layout
     }
@@ -78,8 +81,13 @@ impl Layout {
         self.members.get(group).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the groups in which a client probe has `failover`.
-    pub(super) fn with_failover(&self) -> &BTreeSet<String> {
-        &self.with_failover
+    /// Iterates over the groups in which a client probe has `failover`.
+    pub(super) fn with_failover(&self) -> impl Iterator<Item = &String> {
+        self.with_failover.keys()
+    }
+
+    /// Returns the group's client probes with `failover`.
+    pub(super) fn failover_probes(&self, group: &str) -> &[ClientProbe] {
+        self.with_failover.get(group).map_or(&[], Vec::as_slice)
     }
 }

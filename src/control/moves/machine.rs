@@ -11,16 +11,19 @@ use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, Operator
 use vrrpd_proto::health::Problem;
 
 use super::active_move::{ActiveMove, Context, OBSERVATION_INTERVAL};
+use super::failover::Decision;
 use super::layout::Layout;
 use super::observations::Observations;
 use super::outcome::Conclusion;
 use super::records::{MoveRecords, MoveStatus};
-use super::step::{MoveRequest, Step};
+use super::step::{MoveRequest, ServiceWatch, Step};
 use crate::api::Outcome;
-use crate::nodes::{GroupObservation, Outage, SwitchoverAnswer};
+use crate::nodes::{FailoverObservation, GroupObservation, SwitchoverAnswer, escape};
 
 /// How often groups with `failover` are observed. A master then knows of a failing probe within a second.
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(800);
+/// How often they are observed from then on, until the own tests have decided.
+const DECISION_INTERVAL: Duration = Duration::from_millis(250);
 /// How often groups are observed only because a warning about a failed move may end.
 const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -48,8 +51,8 @@ impl Moves {
     }
 
     pub fn configure(&mut self, model: &Model) {
-        self.layout = Layout::of(model);
-        self.records.configure(&self.layout);
+        let earlier = std::mem::replace(&mut self.layout, Layout::of(model));
+        self.records.configure(&earlier, &self.layout);
         self.has_changed = true;
     }
 
@@ -160,50 +163,73 @@ impl Moves {
         for active in moves {
             active.observe(at, observed, &mut cx);
         }
+
+        let mut watches = Vec::new();
         for group in observed.unwrap_or_default() {
-            self.records.observe(group);
-            self.review_failover(now, group);
+            self.records.observe(now, group);
+            if let Some(failover) = &group.failover {
+                watches.extend(self.watches(&group.name, failover));
+                self.review_failover(now, group, failover);
+            }
+        }
+        if !watches.is_empty() {
+            self.steps.push_back(Step::Watch(watches));
         }
     }
 
-    fn review_failover(&mut self, now: Instant, group: &GroupObservation) {
-        let Some(observed) =
-            group.failover.as_ref().filter(|_| self.layout.with_failover().contains(&group.name))
-        else {
-            return;
-        };
-        let Some(instance) = self.layout.members(&group.name).first().cloned() else { return };
+    /// Returns the instances of `group` for whose own tests a decision may wait.
+    fn watches(&self, group: &str, observed: &FailoverObservation) -> Vec<ServiceWatch> {
+        let mut watches = Vec::new();
+        for probe in self.layout.failover_probes(group) {
+            let failures =
+                observed.failures.iter().find(|failures| failures.instance == escape(&probe.instance));
+            if let Some(failures) = failures {
+                watches
+                    .push(ServiceWatch { instance: probe.instance.clone(), failed: failures.paths.clone() });
+            } else if observed.awaits_own_test {
+                watches.push(ServiceWatch::of_own_test(&probe.instance));
+            }
+        }
+        watches
+    }
+
+    fn review_failover(&mut self, now: Instant, group: &GroupObservation, observed: &FailoverObservation) {
+        // A reload may have removed the keyword since the observation.
+        let Some(probe) = self.layout.failover_probes(&group.name).first() else { return };
+        let instance = probe.instance.clone();
         if let Some(master) = observed.reported_master {
             self.steps.push_back(Step::ReportMaster(instance.clone(), master));
         }
 
         let is_moving = self.moves.iter().any(|one| one.groups().contains(&group.name));
-        if let Some(outage) =
-            self.records.failover(&group.name).observe(now, &group.name, observed, is_moving)
-        {
-            self.fail_over(now, instance, group, &outage);
+        let Some(decision) = self.records.failover(&group.name).observe(now, group, observed, is_moving)
+        else {
+            return;
+        };
+        match decision {
+            Decision::GiveWay(reason) => {
+                warn!("({}) switching over, because {reason}", group.name);
+                self.give_way(
+                    now,
+                    automatic_command(instance, OperatorAction::Failover, group, reason),
+                    group,
+                );
+            }
+            Decision::BeginUnserving(reason) => {
+                warn!("({}) this node is unserving, because {reason}", group.name);
+                let command = automatic_command(instance, OperatorAction::BeginUnserving, group, reason);
+                self.steps.push_back(Step::Execute(command));
+            }
+            Decision::EndUnserving => {
+                let command = automatic_command(instance, OperatorAction::EndUnserving, group, String::new());
+                self.steps.push_back(Step::Execute(command));
+            }
         }
     }
 
-    /// Begins the automatic switchover of `group`, of which `instance` is a member.
-    fn fail_over(&mut self, now: Instant, instance: String, group: &GroupObservation, outage: &Outage) {
-        let reason = format!("the client probe from {} failed: {}", outage.observer, outage.error);
-        warn!("({}) switching over, because {reason}", group.name);
-
+    fn give_way(&mut self, now: Instant, command: OperatorCommand, group: &GroupObservation) {
         self.last_automatic_id = self.last_automatic_id.wrapping_sub(1);
-        let info = CommandInfo {
-            at: group.at.0.timestamp().try_into().unwrap_or_default(),
-            by: "vrrpd".to_owned(),
-            reason,
-            is_automatic: true,
-            ..CommandInfo::default()
-        };
-        let command = OperatorCommand {
-            id: self.last_automatic_id,
-            names: vec![instance],
-            action: OperatorAction::Failover,
-            info: Arc::new(info),
-        };
+        let command = OperatorCommand { id: self.last_automatic_id, ..command };
 
         self.records.clear_result(&group.name);
         let (moves, mut cx) = self.moves_and_context(now);
@@ -212,10 +238,12 @@ impl Moves {
 
     /// Returns when the groups with `failover` or with a warning are due, if there are any.
     fn next_watch(&self) -> Option<Instant> {
-        let interval = if self.layout.with_failover().is_empty() {
+        let interval = if self.layout.with_failover().next().is_none() {
             self.records.with_suspects().next().map(|_| WARNING_INTERVAL)?
         } else if self.records.awaits_confirmation() || self.moves.iter().any(ActiveMove::may_need_polls) {
             OBSERVATION_INTERVAL
+        } else if self.records.is_deciding() {
+            DECISION_INTERVAL
         } else {
             FAILOVER_INTERVAL
         };
@@ -236,7 +264,7 @@ impl Moves {
         }
 
         // The watched groups are always included, because this request may replace one for them.
-        let mut groups: BTreeSet<&String> = self.layout.with_failover().iter().collect();
+        let mut groups: BTreeSet<&String> = self.layout.with_failover().collect();
         groups.extend(self.records.with_suspects());
         groups.extend(
             self.moves.iter().filter(|one| one.next_observation().is_some()).flat_map(ActiveMove::groups),
@@ -270,6 +298,24 @@ impl Moves {
         let Self { moves, layout, records, steps, .. } = self;
         (moves, Context { now, layout, records, steps })
     }
+}
+
+/// Returns a command of `client_probe ... failover` for the group of `instance`. It awaits no reply.
+fn automatic_command(
+    instance: String,
+    action: OperatorAction,
+    group: &GroupObservation,
+    reason: String,
+) -> OperatorCommand {
+    let info = CommandInfo {
+        at: group.at.0.timestamp().try_into().unwrap_or_default(),
+        by: "vrrpd".to_owned(),
+        reason,
+        is_automatic: true,
+        own_test_failed: group.fails_own_test,
+        ..CommandInfo::default()
+    };
+    OperatorCommand { id: 0, names: vec![instance], action, info: Arc::new(info) }
 }
 
 fn find(moves: &mut [ActiveMove], id: u32) -> Option<&mut ActiveMove> {

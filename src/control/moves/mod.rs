@@ -5,8 +5,6 @@
 //! each [`Step`]. A command only receives the result, so a move ends in the same way if its client disconnects.
 
 mod active_move;
-#[cfg(test)]
-mod command_tests;
 mod failed_move;
 mod failover;
 mod kind;
@@ -21,6 +19,7 @@ mod step;
 mod takeover;
 #[cfg(test)]
 mod tests;
+mod trials;
 mod verification;
 mod watched_group;
 
@@ -29,4 +28,4 @@ pub use self::machine::Moves;
 pub use self::outcome::outcome_of;
 pub use self::peer_query::POLL_TIMEOUT;
 pub use self::records::{MoveRecords, MoveStatus};
-pub use self::step::{MoveRequest, Step};
+pub use self::step::{MoveRequest, ServiceWatch, Step};

@@ -57,6 +57,25 @@ impl Conclusion {
         !self.progress.is_empty()
     }
 
+    /// Whether this node has taken VIPs back, or is about to.
+    pub(super) fn has_returned(&self) -> bool {
+        has_outcome(&self.reply, |outcome| match outcome {
+            TargetOutcome::IsMaster | TargetOutcome::Rejoined(.., AdvertStatus::Absent) => true,
+            TargetOutcome::Rejoined(ours, preempts, AdvertStatus::From(_, theirs)) => {
+                *preempts && theirs < ours
+            }
+            _ => false,
+        })
+    }
+
+    /// Whether the command has ended the rank unserving of the election group `name`, which will not take over.
+    pub(super) fn is_standby_again(&self, name: &str) -> bool {
+        let OperatorReply::Ended(outcomes) = &self.reply else { return false };
+        outcomes
+            .iter()
+            .any(|(one, outcome)| **one == *name && matches!(outcome, TargetOutcome::IsStandby(..)))
+    }
+
     /// Records which nodes have answered a client probe, so that the message no longer calls their health unverified.
     /// The keys of `holders` are the names of instances and sync groups.
     pub(super) fn record_answers(&mut self, holders: &HashMap<&str, &str>) {
@@ -191,6 +210,7 @@ fn peer_of(outcome: &TargetOutcome) -> Option<IpAddr> {
         | TargetOutcome::InMaintenance(AdvertStatus::From(peer, _))
         | TargetOutcome::Rejoined(.., AdvertStatus::From(peer, _))
         | TargetOutcome::RejoinedInFault(AdvertStatus::From(peer, _))
+        | TargetOutcome::IsStandby(_, AdvertStatus::From(peer, _))
         | TargetOutcome::StaysBackup(_, AdvertStatus::From(peer, _))
         | TargetOutcome::StaysInFault(AdvertStatus::From(peer, _))
         | TargetOutcome::Moved(Some((peer, _)), ..)
@@ -216,6 +236,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
         | TargetOutcome::OtherVips
         | TargetOutcome::Restored
+        | TargetOutcome::IsStandby(..)
         | TargetOutcome::IsMaster => true,
         TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
         TargetOutcome::LeftRunning { is_accepted, .. } => *is_accepted,
@@ -412,6 +433,9 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         ),
         TargetOutcome::Rejoined(ours, _, master) => {
             format!("{name} is out of maintenance, with priority {ours}; {}", master_text(master))
+        }
+        TargetOutcome::IsStandby(ours, master) => {
+            format!("{name} is no longer unserving, and has priority {ours}; {}", master_text(master))
         }
         TargetOutcome::StaysBackup(ours, AdvertStatus::From(_, theirs)) => format!(
             "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. If `vrrpd status` \

@@ -9,12 +9,16 @@ use std::time::Duration;
 use tracing::info;
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
+use vrrpd_proto::track::RECOVERY_TIME;
 
 use crate::api::{Outcome, RefusalReason};
 use crate::nodes::{SwitchoverAnswer, SwitchoverQuery};
 
-/// How long `maintenance off` waits for this node's health checks, as after a reboot.
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long `maintenance off` waits for this node's health checks, as after a reboot, or for a recovering node to be
+/// healthy.
+const HEALTH_TIMEOUT: Duration = RECOVERY_TIME.saturating_add(Duration::from_secs(2));
+/// How long it waits for this node's own test, as after a restart of the service.
+const OWN_TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const NEEDS_NODES: &str = "--to needs a `nodes` line in `global_defs`. Nothing was changed.";
 const NOT_POLLED: &str =
@@ -49,9 +53,12 @@ impl Precheck {
     ) -> Self {
         match answer {
             Some(SwitchoverAnswer::Unhealthy(_)) if waited < HEALTH_TIMEOUT => Self::Ask(command),
-            Some(SwitchoverAnswer::Refused(message) | SwitchoverAnswer::Unhealthy(message)) => {
-                Self::refuse(message)
-            }
+            Some(SwitchoverAnswer::FailsOwnTest(_)) if waited < OWN_TEST_TIMEOUT => Self::Ask(command),
+            Some(
+                SwitchoverAnswer::Refused(message)
+                | SwitchoverAnswer::Unhealthy(message)
+                | SwitchoverAnswer::FailsOwnTest(message),
+            ) => Self::refuse(message),
             Some(SwitchoverAnswer::Verified) => {
                 let action = verified(command.action).unwrap_or(command.action);
                 Self::Execute(OperatorCommand { action, ..command })

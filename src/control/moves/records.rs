@@ -7,15 +7,14 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-use vrrpd_proto::track::FailureKind;
 
-use super::failed_move::{FailedMove, unverified_before};
+use super::failed_move::FailedMove;
 use super::failover::Failover;
 use super::kind::MoveKind;
 use super::layout::Layout;
-use super::watched_group::{Direction, Status, WatchedGroup};
+use super::watched_group::{Status, WatchedGroup};
 use crate::api::{LastMove, MoveState, Outcome};
-use crate::nodes::GroupObservation;
+use crate::nodes::{FailedSuccessor, GroupObservation};
 
 /// Limit on the lines of a failed command's output that the status repeats.
 const MAX_MESSAGE_LINES: usize = 12;
@@ -31,6 +30,9 @@ struct GroupRecord {
     suspect: Option<Suspect>,
     #[serde(skip)]
     last_move: Option<Arc<LastMove>>,
+    /// The node that must become unserving, and until when the report names it.
+    #[serde(skip)]
+    failed_successor: Option<(FailedSuccessor, Instant)>,
 }
 
 /// A node that has answered no client probe as MASTER, although its predecessor had.
@@ -47,11 +49,15 @@ impl MoveRecords {
         self.0.is_empty()
     }
 
-    /// Forgets what concerns groups and keywords that a reload has removed.
-    pub(super) fn configure(&mut self, layout: &Layout) {
+    /// Forgets what concerns groups and probes that a reload has removed or changed. `earlier` is empty after an upgrade.
+    pub(super) fn configure(&mut self, earlier: &Layout, layout: &Layout) {
         self.0.retain(|group, _| !layout.members(group).is_empty());
-        for (_, record) in self.0.iter_mut().filter(|(group, _)| !layout.with_failover().contains(*group)) {
-            record.failover = Failover::default();
+        for (group, record) in &mut self.0 {
+            let (before, probes) = (earlier.failover_probes(group), layout.failover_probes(group));
+            if probes.is_empty() || !before.is_empty() && before != probes {
+                record.failover = Failover::default();
+                record.failed_successor = None;
+            }
         }
     }
 
@@ -67,15 +73,21 @@ impl MoveRecords {
         self.0.values().any(|record| record.failover.awaits_confirmation())
     }
 
+    pub(super) fn is_deciding(&self) -> bool {
+        self.0.values().any(|record| record.failover.is_deciding())
+    }
+
     /// Iterates over the groups whose warning ends when an observation shows a certain node as an answering master.
     pub(super) fn with_suspects(&self) -> impl Iterator<Item = &String> {
         self.0.iter().filter(|(_, record)| record.suspect.is_some()).map(|(group, _)| group)
     }
 
-    pub(super) fn observe(&mut self, observed: &GroupObservation) {
-        let Some(record) = self.0.get_mut(&observed.name).filter(|_| observed.is_answered()) else { return };
-        if let Some(suspect) =
-            record.suspect.take_if(|suspect| observed.holder.as_ref() == Some(&suspect.node))
+    pub(super) fn observe(&mut self, now: Instant, observed: &GroupObservation) {
+        let Some(record) = self.0.get_mut(&observed.name) else { return };
+        record.failed_successor.take_if(|(_, until)| *until <= now);
+        if observed.is_answered()
+            && let Some(suspect) =
+                record.suspect.take_if(|suspect| observed.holder.as_ref() == Some(&suspect.node))
         {
             info!("({}) {} serves clients as MASTER again", observed.name, suspect.node);
         }
@@ -83,22 +95,21 @@ impl MoveRecords {
 
     /// Records what a failed move shows about the new masters.
     pub(super) fn record_failure(&mut self, now: Instant, failed: &FailedMove) {
-        if failed.kind() == MoveKind::Failover {
-            for group in failed.groups().iter().filter(|group| group.status() == Status::Unanswered) {
-                self.failover(group.name()).suspend(now);
+        for group in failed.groups().iter().filter(|group| group.status() == Status::Unanswered) {
+            if let Some(outage) = group.trial() {
+                self.failover(group.name()).record_failed_trial(now, outage, group.latest().holder.as_ref());
             }
-            return;
         }
 
-        for master in failed.unanswered_masters() {
-            let has_moved = master.group.direction() != Direction::Unchanged;
-            if has_moved && master.kind != FailureKind::Local && unverified_before(master.group).is_none() {
-                self.record(master.group.name()).suspect = Some(Suspect {
-                    node: master.holder.to_owned(),
-                    observer: master.observer.to_owned(),
-                    error: master.error.to_owned(),
-                    since: now,
-                });
+        for master in failed.faulty_masters() {
+            let (node, error) = (master.holder.to_owned(), master.error.to_owned());
+            let record = self.record(master.group.name());
+            let successor =
+                FailedSuccessor { node: node.clone(), at: master.group.latest().at, error: error.clone() };
+            record.failed_successor = Some((successor, now + FailedSuccessor::VALIDITY));
+            if failed.kind() != MoveKind::Failover {
+                record.suspect =
+                    Some(Suspect { node, observer: master.observer.to_owned(), error, since: now });
             }
         }
     }
@@ -130,11 +141,17 @@ impl MoveRecords {
         } else {
             record.and_then(|record| record.last_move.clone())
         };
-        let is_suspended = record.is_some_and(|record| record.failover.has_own_suspension());
-        (last_move.is_some() || is_suspended).then(|| MoveStatus {
-            instances: layout.members(group).to_vec(),
-            last_move,
-            is_suspended,
+        let probe_has_passed = record.is_some_and(|record| record.failover.probe_has_passed());
+        let is_suspended = record.is_some_and(|record| record.failover.failed_trials().is_some());
+        let failed_successor = record.and_then(|record| Some(record.failed_successor.as_ref()?.0.clone()));
+        (last_move.is_some() || probe_has_passed || is_suspended || failed_successor.is_some()).then(|| {
+            MoveStatus {
+                instances: layout.members(group).to_vec(),
+                last_move,
+                probe_has_passed,
+                is_suspended,
+                failed_successor,
+            }
         })
     }
 
@@ -159,12 +176,9 @@ impl MoveRecords {
                 );
                 add(Code::MoveFailed, *since, cause);
             }
-            if let Some((since, reason)) = record.failover.pause() {
-                add(
-                    Code::FailoverSuspended,
-                    since,
-                    format!("{group} does not switch over by itself, because {reason}"),
-                );
+            if let Some(trials) = record.failover.failed_trials() {
+                let cause = format!("{group} postpones trial moves: {}", trials.describe());
+                add(Code::FailoverSuspended, trials.last_at(), cause);
             }
         }
         problems
@@ -176,8 +190,11 @@ impl MoveRecords {
 pub struct MoveStatus {
     pub(crate) instances: Vec<String>,
     pub(crate) last_move: Option<Arc<LastMove>>,
-    /// Whether this node's last automatic switchover has not helped, and the probe has not recovered since.
+    /// Whether this node has seen the probes with `failover` pass.
+    pub(crate) probe_has_passed: bool,
+    /// Whether this node's last trial move has not helped, and the probe has not recovered since.
     pub(crate) is_suspended: bool,
+    pub(crate) failed_successor: Option<FailedSuccessor>,
 }
 
 impl MoveStatus {

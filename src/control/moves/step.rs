@@ -1,8 +1,11 @@
 //! The requests to the state machine for moves, and its own requests to the supervisor.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::OperatorCommand;
+use vrrpd_proto::track::ProbePath;
 
 use super::kind::MoveKind;
 use super::records::MoveStatus;
@@ -21,6 +24,23 @@ pub struct MoveRequest {
     pub is_forced: bool,
 }
 
+/// A request to run the own test of an instance as often as its client probe.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceWatch {
+    pub instance: String,
+    /// The paths of the other nodes' failing probes, at whose destinations the master must also count its clients.
+    pub failed: Vec<ProbePath>,
+}
+
+impl ServiceWatch {
+    /// How long a request lasts unless it is repeated. It covers an observation that waits for a silent node.
+    pub const DURATION: Duration = Duration::from_secs(2);
+
+    pub(super) fn of_own_test(instance: &str) -> Self {
+        Self { instance: instance.to_owned(), failed: Vec::new() }
+    }
+}
+
 /// What the supervisor must do next.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
@@ -36,6 +56,8 @@ pub enum Step {
     ReportMaster(String, IpAddr),
     /// Tell the VRRP process to run the client probes of these instances at once.
     RunProbes(Vec<String>),
+    /// Pass this to the VRRP process.
+    Watch(Vec<ServiceWatch>),
     /// Pass this to the control process.
     Publish(Vec<MoveStatus>),
     /// Reply to a command that has changed nothing. Its client may have disconnected.

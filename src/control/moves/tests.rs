@@ -1,4 +1,6 @@
-//! Tests of the verdicts on moves and of the decision to switch over, with one observation per second.
+//! Tests of the verdicts on moves, with one observation per second.
+
+mod commands;
 
 use std::time::Duration;
 
@@ -8,12 +10,13 @@ use vrrpd_proto::engine::{Failback, OperatorReply, TargetOutcome};
 use vrrpd_proto::track::{ClientProbeMonitor, FailureKind};
 use vrrpd_proto::vrrp::AdminState;
 
-use super::failover::Failover;
 use super::kind::MoveKind;
 use super::outcome::Conclusion;
 use super::verification::{Verdict, Verification};
 use crate::api::Timestamp;
-use crate::nodes::{Evidence, FailoverObservation, GroupObservation, InstanceObservation, Outage, Role};
+use crate::nodes::{
+    Comparison, Evidence, FailoverObservation, GroupObservation, InstanceObservation, Outage, Role,
+};
 
 fn at(seconds: u64) -> Instant {
     Instant::ZERO + Duration::from_secs(seconds)
@@ -46,6 +49,9 @@ fn group(holder: &str, evidence: char) -> GroupObservation {
         at: timestamp(0),
         role: if is_own { Role::Master } else { Role::Backup },
         admin: AdminState::Ordinary,
+        is_unserving: false,
+        fails_own_test: false,
+        holder_serves_others: false,
         holder: Some(holder.to_owned()),
         has_no_master: false,
         outranks_holder: (!is_own).then_some(true),
@@ -128,7 +134,7 @@ fn a_command_is_undone_only_toward_a_good_state() {
         (before(), GroupObservation { role: Role::Ineligible, ..after() }, 6, "failing on this node"),
         (
             before(),
-            GroupObservation { outranks_holder: Some(false), ..after() },
+            GroupObservation { outranks_holder: Some(false), is_healthy: false, ..after() },
             6,
             "`vrrpd switchover --release web` on lb2",
         ),
@@ -148,7 +154,7 @@ fn a_check_that_failed_while_this_node_served_does_not_prevent_the_undo() {
 }
 
 #[test]
-fn an_automatic_switchover_is_undone_whatever_the_priorities_and_scripts() {
+fn a_trial_move_is_undone_whatever_the_priorities_and_scripts() {
     let after = || on_hold('-');
     for (after, end, expected) in [
         (after(), 6, "The automatic switchover was undone"),
@@ -156,10 +162,40 @@ fn an_automatic_switchover_is_undone_whatever_the_priorities_and_scripts() {
         (GroupObservation { acts_on_master: true, ..after() }, 32, "was undone"),
         (GroupObservation { is_healthy: false, ..after() }, 6, "not undone, because a check"),
         (on_hold('L'), 6, "not undone, because the error is on lb1"),
+        (
+            GroupObservation { fails_own_test: true, ..after() },
+            6,
+            "not undone, because this node fails its own test",
+        ),
+        (
+            GroupObservation { holder_serves_others: true, ..after() },
+            6,
+            "not undone, because lb2 passes its own test",
+        ),
     ] {
-        let (second, text) = run(begin(MoveKind::Failover, vec![group("lb1", '-')]), |_| vec![after.clone()]);
+        let (second, text) = run(begin_failover(Comparison::Inconclusive), |_| vec![after.clone()]);
         assert!(second == end && text.contains(expected), "{second} {text}");
     }
+}
+
+fn begin_failover(comparison: Comparison) -> Verification {
+    let outage = Outage {
+        observer: "lb2".to_owned(),
+        error: "refused".to_owned(),
+        reported_at: timestamp(0),
+        comparison,
+        own_tests: Vec::new(),
+        successors: vec!["lb2".to_owned()],
+        has_unserving_successor: false,
+    };
+    let failover = Some(FailoverObservation { outage: Some(outage), ..FailoverObservation::default() });
+    begin(MoveKind::Failover, vec![GroupObservation { failover, ..group("lb1", '-') }])
+}
+
+#[test]
+fn a_master_that_has_failed_its_own_test_does_not_take_the_vips_back() {
+    let (_, text) = run(begin_failover(Comparison::MasterFails), |_| vec![on_hold('-')]);
+    assert!(text.contains("not undone, because this node fails its own test"), "{text}");
 }
 
 #[test]
@@ -291,75 +327,4 @@ fn a_failed_undo_names_the_holder() {
         let text = format!("{:?}", failed.undone(observed, Some("The VRRP process exited")));
         assert!(text.contains("could not be undone") && text.contains(expected), "{text}");
     }
-}
-
-/// Returns what a master observes if lb2 has reported a failure in this second.
-fn failing(second: u64) -> FailoverObservation {
-    let outage =
-        Outage { observer: "lb2".to_owned(), error: "refused".to_owned(), reported_at: timestamp(second) };
-    FailoverObservation { outage: Some(outage), ..FailoverObservation::default() }
-}
-
-fn passing() -> FailoverObservation {
-    FailoverObservation { is_passing: true, ..FailoverObservation::default() }
-}
-
-/// Returns those of `seconds` in which a switchover begins.
-fn switchovers(
-    failover: &mut Failover,
-    seconds: std::ops::Range<u64>,
-    observe: impl Fn(u64) -> FailoverObservation,
-) -> Vec<u64> {
-    seconds
-        .filter(|second| failover.observe(at(*second), "web", &observe(*second), false).is_some())
-        .collect()
-}
-
-#[test]
-fn a_repeated_report_starts_no_switchover() {
-    assert_eq!(switchovers(&mut Failover::default(), 0..100, |_| failing(7)), [0; 0]);
-    assert_eq!(switchovers(&mut Failover::default(), 0..2, failing), [1]);
-}
-
-#[test]
-fn a_node_starts_two_switchovers_in_fifteen_minutes_also_across_an_upgrade() {
-    let mut failover = Failover::default();
-    assert_eq!(switchovers(&mut failover, 0..100, failing), [1, 3]);
-    assert!(failover.pause().unwrap().1.contains("2 automatic switchovers in the last 15 minutes"));
-
-    let mut upgraded: Failover = serde_json::from_str(&serde_json::to_string(&failover).unwrap()).unwrap();
-    assert_eq!(switchovers(&mut upgraded, 100..903, failing), [902]);
-}
-
-#[test]
-fn a_suspension_ends_when_the_probe_has_passed_for_a_whole_minute() {
-    let mut failover = Failover::default();
-    failover.suspend(at(0));
-    let short_recoveries = |second| if second % 60 < 55 { passing() } else { failing(second) };
-    assert_eq!(switchovers(&mut failover, 0..600, short_recoveries), [0; 0]);
-
-    let recovery = |second| if second <= 660 { passing() } else { failing(second) };
-    assert_eq!(switchovers(&mut failover, 600..663, recovery), [662]);
-}
-
-#[test]
-fn the_suspension_of_a_peer_applies_here_but_is_not_passed_on() {
-    let mut failover = Failover::default();
-    // The peer's report is remembered, because the peer may restart.
-    let observe = |second| FailoverObservation {
-        suspended_peer: (second == 0).then(|| "lb2".to_owned()),
-        ..failing(second)
-    };
-    assert_eq!(switchovers(&mut failover, 0..100, observe), [0; 0]);
-    assert!(failover.pause().unwrap().1.contains("by lb2") && !failover.has_own_suspension());
-}
-
-#[test]
-fn a_refused_switchover_does_not_count_toward_the_limit() {
-    let observe = |second| FailoverObservation {
-        refusal: (second < 50).then(|| "no backup can take over".to_owned()),
-        verifying_peer: (50..100).contains(&second).then(|| "lb2".to_owned()),
-        ..failing(second)
-    };
-    assert_eq!(switchovers(&mut Failover::default(), 0..200, observe), [101, 103]);
 }

@@ -45,6 +45,7 @@ impl Verification {
     ) -> Self {
         let mut groups: Vec<_> =
             before.into_iter().filter_map(|group| WatchedGroup::new(kind, group, replied_at)).collect();
+        groups.retain(|group| !conclusion.is_standby_again(group.name()));
         // An outage of an unrelated election group must not undo the moves of `--all`, or make them fail.
         if groups.iter().any(|group| group.direction() != Direction::Unchanged) {
             groups.retain(|group| group.direction() != Direction::Unchanged);
@@ -148,4 +149,16 @@ pub(super) fn unobserved(conclusion: &Conclusion, has_own_probe: bool) -> Outcom
          of vrrpd does not respond. Check with `vrrpd status` that clients are served"
     );
     Outcome::Moved { state: MoveState::Failed, message }
+}
+
+/// Returns the outcome of a successful command that no other node can verify. It says so if VIPs return to this node.
+pub(super) fn unprobed(conclusion: &Conclusion) -> Outcome {
+    let outcome = conclusion.unverified_outcome();
+    if !conclusion.has_returned() {
+        return outcome;
+    }
+    let text = outcome.into_message();
+    let message =
+        format!("{text}\nThe move is unverified, because no other node is known to run a `client_probe`");
+    Outcome::Moved { state: MoveState::Unverified, message }
 }

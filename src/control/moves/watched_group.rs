@@ -10,7 +10,7 @@ use vrrpd_proto::vrrp::AdminState;
 use super::kind::MoveKind;
 use super::takeover::TAKEOVER_TIMEOUT;
 use crate::api::Timestamp;
-use crate::nodes::{Evidence, GroupObservation, Role};
+use crate::nodes::{Comparison, Evidence, GroupObservation, Outage, Role};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
@@ -103,6 +103,12 @@ impl WatchedGroup {
 
     pub(super) fn latest(&self) -> &GroupObservation {
         &self.latest
+    }
+
+    /// Returns the outage for which the group has moved by itself, if only the move could show where the fault is.
+    pub(super) fn trial(&self) -> Option<&Outage> {
+        let outage = self.before.failover.as_ref()?.outage.as_ref()?;
+        (self.kind == MoveKind::Failover && outage.comparison == Comparison::Inconclusive).then_some(outage)
     }
 
     /// Whether a notify script, a FIFO or a service acts on the old or the new master when it becomes MASTER.

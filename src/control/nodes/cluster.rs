@@ -197,7 +197,7 @@ impl<'a> Cluster<'a> {
             ));
         }
         Some(format!(
-            "Start vrrpd on {ip} if it is not running. Otherwise, check that the `metrics` line there has {address}, and \
+            "Start vrrpd on {ip} if it is not running. Otherwise, check that it listens at {address} (`ss -ltn`), and \
              that its firewall allows TCP port {port} from this node."
         ))
     }

@@ -8,6 +8,7 @@
 mod assessment;
 mod backups;
 mod cluster;
+mod comparison;
 mod drained_servers;
 mod drift;
 mod evidence;
@@ -43,6 +44,7 @@ mod view;
 
 pub use assessment::Assessment;
 pub(crate) use assessment::local_verdicts;
+pub(crate) use comparison::Comparison;
 pub(crate) use evidence::Evidence;
 pub(crate) use failover_observation::{FailoverObservation, Outage};
 pub use observation::GroupObservation;
@@ -57,8 +59,8 @@ pub use progress::Progress;
 pub use reload::ReloadQuery;
 pub(crate) use report::escape;
 pub use report::{
-    CheckReport, ClientProbeReport, DrainedServer, InstanceReport, NodeReport, OutageReport, PausedProbe,
-    ServiceReport, SilentLink,
+    CheckReport, ClientProbeReport, DrainedServer, FailedSuccessor, InstanceReport, NodeReport, OutageReport,
+    OwnTestReport, PausedProbe, ServiceReport, SilentLink,
 };
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
 pub use switchover::{PeerNames, SwitchoverAnswer, SwitchoverQuery};

@@ -12,6 +12,7 @@ use super::cluster::Cluster;
 use super::evidence::Evidence;
 use super::failover_observation::FailoverObservation;
 use super::own_member::{OwnInstance, OwnMember, OwnProbe};
+use super::report::FailedSuccessor;
 use super::succession::Succession;
 use super::switchover::select;
 use super::topology::{ElectionGroup, Topology};
@@ -25,6 +26,10 @@ pub struct GroupObservation {
     pub(crate) at: Timestamp,
     pub(crate) role: Role,
     pub(crate) admin: AdminState,
+    pub(crate) is_unserving: bool,
+    pub(crate) fails_own_test: bool,
+    /// Whether the holder's own test passes, and it answers most other hosts wherever a probe fails.
+    pub(crate) holder_serves_others: bool,
     /// The node that is MASTER, which may be this one.
     pub(crate) holder: Option<String>,
     /// Whether every backup has had the time to take over, and none has.
@@ -103,7 +108,9 @@ impl GroupObservation {
         let is_by_peer = |evidence: &Evidence| matches!(evidence, Evidence::Answered { is_own: false, .. });
         !self.is_answered()
             || self.evidence().any(is_by_peer)
-            || self.failover.as_ref().is_some_and(|failover| failover.is_master_unheard)
+            || self.failover.as_ref().is_some_and(|failover| {
+                failover.is_master_unheard || failover.time_in_state < FailedSuccessor::VALIDITY
+            })
     }
 }
 
@@ -150,6 +157,9 @@ fn observe_group(
         at: now,
         role,
         admin: members.iter().map(|one| one.own().admin).max().unwrap_or_default(),
+        is_unserving: members.iter().any(|one| one.own().is_unserving),
+        fails_own_test: members.iter().any(|one| one.report().fails_own_test()),
+        holder_serves_others: holder_serves_others(members),
         has_no_master: holder.is_none() && members.iter().all(|one| one.report().no_master),
         holder,
         outranks_holder: outranks.map(|each| !each.contains(&false)),
@@ -167,6 +177,17 @@ fn observe_group(
         instances: members.iter().map(|member| observe_instance(member, scripts_end)).collect(),
         failover: FailoverObservation::of(members, succession.as_ref(), scripts_end),
     }
+}
+
+fn holder_serves_others(members: &[OwnMember<'_>]) -> bool {
+    let mut unanswered = Vec::new();
+    for member in members {
+        if member.report().client_probe.as_ref().is_some_and(|probe| !probe.error.is_empty()) {
+            unanswered.push(member.master());
+        }
+    }
+    !unanswered.is_empty()
+        && unanswered.iter().all(|master| master.is_some_and(|master| master.report.serves_other_hosts()))
 }
 
 fn observe_instance(member: &OwnMember<'_>, scripts_end: Option<Timestamp>) -> InstanceObservation {

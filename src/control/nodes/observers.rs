@@ -73,7 +73,7 @@ impl<'a> Observers<'a> {
 }
 
 /// Whether `probe` fails within a startup time that its observer does not know of, because only the master's
-/// configuration has a script, FIFO or service that acts on the change.
+/// configuration has a script, FIFO or service that acts on the change, or because the observer has not seen the change.
 fn is_too_early(
     cluster: &Cluster<'_>,
     observer: Member<'_>,
@@ -81,7 +81,8 @@ fn is_too_early(
     master: Option<Member<'_>>,
 ) -> bool {
     let Some(master) = master.filter(|master| master.report.acts_on_master) else { return false };
-    if observer.report.acts_on_master || probe.inherited || probe.answered_at.is_some() {
+    if observer.report.acts_on_master && probe.follows_move || probe.inherited || probe.answered_at.is_some()
+    {
         return false;
     }
 
@@ -126,7 +127,9 @@ pub(crate) fn probe_remedy(kind: FailureKind, holder: &str, observer: &str) -> S
                 "The error is on {observer}, so {holder} may be serving its clients. Correct the error there."
             )
         }
-        FailureKind::Unknown => format!("On {holder}, check the service and the firewall. {own_fault}"),
+        FailureKind::Redirect | FailureKind::Unknown => {
+            format!("On {holder}, check the service and the firewall. {own_fault}")
+        }
     }
 }
 

@@ -31,6 +31,9 @@ pub(super) enum Obstacle<'a> {
     HealthUnknown(Vec<&'a Failure>),
     /// The node has these failures, and the node that has the VIPs does not.
     Failing(Vec<&'a Failure>),
+    /// These checks of the node pass again, but have not reached `rise`.
+    Rising(Vec<&'a Failure>),
+    Unserving,
     /// Both nodes have these failures.
     SharedFailures(Vec<&'a Failure>),
     /// These checks with `selects_role` lower the node's priority.
@@ -89,10 +92,11 @@ impl Obstacle<'_> {
             Self::HealthUnknown(entries) => {
                 format!("the health of {node} is unknown (unexpected in its report: {})", shorten(entries))
             }
-            Self::Failing(failures) | Self::SharedFailures(failures) => {
+            Self::Failing(failures) | Self::Rising(failures) | Self::SharedFailures(failures) => {
                 let verb = if failures.len() == 1 { "is" } else { "are" };
                 format!("{} {verb} failing on {node}", shorten(failures))
             }
+            Self::Unserving => format!("{node} is unserving, because it has failed a client probe"),
             Self::OtherRole(checks) => format!("{node} does not have the role ({})", shorten(checks)),
             Self::Incompatible(difference) => (*difference).to_owned(),
             Self::RejectsAdverts(instance) => format!("{node} rejects the adverts for {}", instance.name),

@@ -22,7 +22,10 @@ const MAX_ACTIONABLE_AGE: TimeDelta = TimeDelta::milliseconds(1500);
 #[derive(Clone, Debug)]
 pub(crate) struct OwnInstance {
     pub(crate) admin: AdminState,
-    /// Whether its priority exceeds that of the master; `None` if it hears no master.
+    pub(crate) is_unserving: bool,
+    /// Whether it is unserving until its own test has passed for long enough.
+    pub(crate) awaits_own_test: bool,
+    /// Whether its priority, apart from the rank unserving, exceeds that of the master; `None` if it hears no master.
     pub(crate) outranks_master: Option<bool>,
     pub(crate) preempts_at_once: bool,
     /// Whether the instance or its sync group runs a notify script when it becomes MASTER.
@@ -31,7 +34,7 @@ pub(crate) struct OwnInstance {
     pub(crate) probe: OwnProbe,
     /// Whether its client probe has `failover`.
     pub(crate) has_failover: bool,
-    /// Whether it has received no advert since its automatic switchover began.
+    /// Whether it has received no advert since it became unserving.
     pub(crate) is_master_unheard: bool,
 }
 
@@ -90,12 +93,17 @@ impl<'a> OwnMember<'a> {
         self.router.members().filter(|peer| peer.node != self.member.node)
     }
 
+    /// Returns the time since `reported`, which is a time in this node's report.
+    pub(super) fn time_since(&self, reported: Timestamp) -> Duration {
+        (self.now.0 - reported.0).to_std().unwrap_or_default()
+    }
+
     /// Whether the report of `peer` has just arrived.
     pub(super) fn is_current(&self, peer: Member<'_>) -> bool {
         self.cluster.received_at(peer.node).is_some_and(|at| (self.now.0 - at.0).abs() <= MAX_ACTIONABLE_AGE)
     }
 
-    fn master(&self) -> Option<Member<'a>> {
+    pub(super) fn master(&self) -> Option<Member<'a>> {
         self.holder.member()
     }
 

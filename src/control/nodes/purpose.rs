@@ -11,6 +11,8 @@ pub(super) enum Purpose {
     Serving,
     /// `switchover` and `maintenance on`: clients are served no worse afterwards.
     Switchover,
+    /// `client_probe ... failover`: the node may serve clients, which the master does not.
+    Failover,
     /// `switchover --to`: the node is known to be healthy.
     NamedSwitchover,
     /// `reload`: the node can hold the VIPs if the edit puts this node into FAULT.
@@ -58,12 +60,18 @@ impl Purpose {
                 obstacle,
                 NoReport | NoInstance(_) | Starting | SharedFailures(_) | AdvertsUnconfirmed(_)
             ),
+            // The own tests and the verification judge such a node.
+            Self::Failover => {
+                matches!(obstacle, Rising(_) | Unserving) || Self::Switchover.tolerates(obstacle)
+            }
             Self::NamedSwitchover => matches!(obstacle, AdvertsUnconfirmed(_)),
             // A lower priority does not matter once this node has left the election.
             Self::Reload => matches!(
                 obstacle,
                 AlreadyMaster
                     | Failing(_)
+                    | Rising(_)
+                    | Unserving
                     | SharedFailures(_)
                     | OtherRole(_)
                     | Incompatible(_)
@@ -85,6 +93,8 @@ impl Purpose {
                     | Abstains(_)
                     | HealthUnknown(_)
                     | Failing(_)
+                    | Rising(_)
+                    | Unserving
                     | SharedFailures(_)
                     | OtherRole(_)
                     | MissingVips(_)
@@ -103,6 +113,7 @@ impl Purpose {
                     | Fault(_)
                     | RoleFault(_)
                     | Abstains(_)
+                    | Unserving
                     | SharedFailures(_)
                     | OtherRole(_)
                     | AdvertsUnconfirmed(_)

@@ -31,6 +31,9 @@ pub(super) fn obstacles<'a>(
         if let Some(target) = target {
             add_state(target.report, &mut found);
             add_failures(target.report, source, &mut found);
+            if target.report.is_unserving() {
+                found.push(Obstacle::Unserving);
+            }
         } else if router.with_other_vrid().any(|other| other.node == to && other.is_master()) {
             found.push(Obstacle::AlreadyMaster);
         }
@@ -103,7 +106,8 @@ fn add_failures<'a>(target: &'a InstanceReport, source: Option<Member<'_>>, foun
     }
 
     if !own.is_empty() {
-        found.push(Obstacle::Failing(own));
+        let is_rising = own.iter().all(|failure| target.rising_checks.contains(failure));
+        found.push(if is_rising { Obstacle::Rising(own) } else { Obstacle::Failing(own) });
     }
     if !unknown.is_empty() {
         found.push(Obstacle::HealthUnknown(unknown));

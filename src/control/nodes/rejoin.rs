@@ -11,6 +11,7 @@ use super::purpose::Purpose;
 use super::readiness::obstacles;
 use super::router::{Member, VirtualRouter};
 use super::topology::{ElectionGroup, Topology};
+use crate::api::{OwnTestState, ReportedRank};
 
 const PREEMPTION_REMEDY: &str =
     "Correct that first, or run `vrrpd maintenance off NAME --force` to go ahead anyway";
@@ -52,6 +53,8 @@ impl<'a> Rejoin<'a> {
                 Obstacle::Fault(report)
             } else if has_master && !failing_checks.is_empty() {
                 Obstacle::Failing(failing_checks)
+            } else if has_master && report.rank == Some(ReportedRank::Recovering) && !report.outranks_master {
+                return Some("the `probe` of this node has failed in the last 30 s".to_owned());
             } else {
                 continue;
             };
@@ -60,7 +63,24 @@ impl<'a> Rejoin<'a> {
         None
     }
 
-    /// Refuses to end a maintenance or an automatic hold after which this node would be MASTER beside another.
+    /// Describes this node's own test, unless it passes, is unknown, or no other node would serve the clients instead.
+    pub(super) fn failed_own_test(&self) -> Option<String> {
+        for Member { report, .. } in self.group.instances_on(self.local) {
+            let Some(test) = report.own_test.as_ref().filter(|_| !report.no_master) else { continue };
+            match test.state {
+                OwnTestState::Pending => {
+                    return Some("this node has not answered its own test yet".to_owned());
+                }
+                OwnTestState::Failing => {
+                    return Some(format!("this node fails its own test: {}", test.error));
+                }
+                OwnTestState::Passing | OwnTestState::Unknown | OwnTestState::Other(_) => {}
+            }
+        }
+        None
+    }
+
+    /// Refuses to end a maintenance or the rank unserving, after which this node would be MASTER beside another.
     fn refuse_second_master(&self, router: &'a VirtualRouter<'a>) -> Option<Forecast> {
         let own = router.member(self.local)?;
         if own.is_master() || !(own.report.maintenance || own.report.awaits_adverts) {

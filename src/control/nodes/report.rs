@@ -11,10 +11,13 @@ use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::visible_within;
 use vrrpd_proto::health::Failure;
 use vrrpd_proto::takeover::services::ServiceState;
-use vrrpd_proto::track::FailureKind;
+use vrrpd_proto::track::{FailureKind, Flow, ProbePath};
 use vrrpd_proto::vrrp::State;
 
-use crate::api::{CheckState, ClientProbeState, InstanceState, ReportedServiceState, SCHEMA, Timestamp};
+use crate::api::{
+    CheckState, ClientProbeState, InstanceState, OwnTestState, ReportedRank, ReportedServiceState, SCHEMA,
+    Timestamp,
+};
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;
@@ -57,6 +60,9 @@ pub struct InstanceReport {
     pub since: Timestamp,
     /// The effective priority.
     pub priority: u8,
+    /// Omitted for an instance without a `probe` line, unless the node is unserving.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rank: Option<ReportedRank>,
     /// Whether the instance is MASTER and the kernel has accepted its VIPs, routes and rules, except those with `no_track`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub holds_vip: bool,
@@ -109,6 +115,9 @@ pub struct InstanceReport {
     /// The entries of `failing` that are normal, because their checks have `selects_role`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub role_checks: Vec<Failure>,
+    /// The entries of `failing` whose checks pass again, but have not reached `rise`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rising_checks: Vec<Failure>,
     /// What the instance is waiting for in a takeover, such as `service db to start`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
@@ -124,6 +133,15 @@ pub struct InstanceReport {
     /// The last outage that the instance's `client_probe` has seen, once it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe_outage: Option<OutageReport>,
+    /// The result of the request of the `client_probe` at the node's own address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_test: Option<OwnTestReport>,
+    /// Whether the node has seen a `client_probe` with `failover` pass, its own or that of another node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub probe_has_passed: bool,
+    /// Set for 10 s after the node's verification of a move has shown that the new master serves no clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_successor: Option<FailedSuccessor>,
     /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub acts_on_master: bool,
@@ -136,7 +154,7 @@ pub struct InstanceReport {
     /// Whether the node is verifying a move of the instance, which it may undo.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub verifies_move: bool,
-    /// Whether the node's last automatic switchover has not helped, and the probe has not passed for a minute since.
+    /// Whether the node postpones further trial moves, because its last one has not helped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failover_suspended: bool,
     /// Whether the instance keeps becoming MASTER, and this node knows that no command or restart is the cause.
@@ -169,6 +187,42 @@ pub struct ClientProbeReport {
     /// Whether the probe has run without a pause or restart since `master` replaced another node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_move: bool,
+    /// The source and the destination of each line that has failed in the last run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_paths: Vec<ProbePath>,
+}
+
+/// The result of a node's own test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnTestReport {
+    pub state: OwnTestState,
+    /// When the first run with that result began, by the reporting node's clock.
+    pub since: Timestamp,
+    /// The failure of the last run, without the query of its URL.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// Whether the result has lasted long enough to be compared with that of another node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirmed: bool,
+    /// Whether the node answers most other hosts at the addresses at which another node's probe fails.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub answers_clients: bool,
+}
+
+/// A node that has failed the verification of a move to it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedSuccessor {
+    /// The node's name, as `vrrpd nodes` shows it.
+    pub node: String,
+    /// When the verification has failed, by the reporting node's clock.
+    pub at: Timestamp,
+    /// The failure of the client probe, without the query of its URL.
+    pub error: String,
+}
+
+impl FailedSuccessor {
+    /// For how long a report names the node, which polls the others for as long after each change of its state.
+    pub(crate) const VALIDITY: Duration = Duration::from_secs(10);
 }
 
 impl ClientProbeReport {
@@ -278,8 +332,16 @@ impl NodeReport {
         for instance in &mut self.instances {
             instance.failing.truncate(MAX_FAILURES);
             instance.role_checks.truncate(MAX_FAILURES);
+            instance.rising_checks.truncate(MAX_FAILURES);
             if let Some(probe) = &mut instance.client_probe {
                 probe.error = visible_within(&probe.error, MAX_ERROR_LEN);
+                probe.failed_paths.truncate(Flow::MAX_PER_RUN);
+            }
+            if let Some(test) = &mut instance.own_test {
+                test.error = visible_within(&test.error, MAX_ERROR_LEN);
+            }
+            if let Some(successor) = &mut instance.failed_successor {
+                successor.error = visible_within(&successor.error, MAX_ERROR_LEN);
             }
             if let Some(outage) = &mut instance.probe_outage {
                 outage.error = visible_within(&outage.error, MAX_ERROR_LEN);
@@ -369,6 +431,24 @@ impl InstanceReport {
         self.is(State::Backup) && self.master.is_none() && !self.no_master
     }
 
+    pub(super) fn is_unserving(&self) -> bool {
+        self.rank == Some(ReportedRank::Unserving)
+    }
+
+    /// Returns the state of the own test, which is unknown on a node that reports none.
+    pub(super) fn own_test_state(&self) -> &OwnTestState {
+        self.own_test.as_ref().map_or(&OwnTestState::Unknown, |test| &test.state)
+    }
+
+    pub(super) fn fails_own_test(&self) -> bool {
+        *self.own_test_state() == OwnTestState::Failing
+    }
+
+    /// Whether a master's own test passes, and it answers most other hosts although another node's probe fails.
+    pub(super) fn serves_other_hosts(&self) -> bool {
+        self.own_test.as_ref().is_some_and(|test| test.state == OwnTestState::Passing && test.answers_clients)
+    }
+
     pub(super) fn has_client_probe(&self) -> bool {
         self.client_probe.is_some() || self.paused_probe.is_some()
     }
@@ -391,6 +471,10 @@ impl InstanceReport {
         once(&mut self.name)
             .chain(self.state.text_mut())
             .chain(self.failing.iter_mut().chain(&mut self.role_checks).filter_map(Failure::text_mut))
+            .chain(self.rising_checks.iter_mut().filter_map(Failure::text_mut))
+            .chain(self.rank.as_mut().and_then(ReportedRank::text_mut))
+            .chain(self.own_test.as_mut().and_then(|test| test.state.text_mut()))
+            .chain(self.failed_successor.as_mut().map(|successor| &mut successor.node))
             .chain(&mut self.waits_for)
             .chain(&mut self.second_holder)
             .chain(self.paused_probe.as_mut().map(|pause| &mut pause.reason))

@@ -45,6 +45,10 @@ impl PossibleSuccessor<'_> {
         self.obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::AlreadyMaster))
     }
 
+    fn is_unserving(&self) -> bool {
+        self.obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::Unserving))
+    }
+
     fn lacks_only_the_role(&self) -> bool {
         Purpose::Switchover.blocker(&self.obstacles).is_some_and(|obstacle| obstacle.is_role())
     }
@@ -78,6 +82,10 @@ impl<'a> Succession<'a> {
 
     /// Judges a switchover to any node, or to the node `target`.
     pub(super) fn forecast(&self, target: Option<usize>) -> Forecast {
+        self.forecast_for(Purpose::Switchover, target)
+    }
+
+    fn forecast_for(&self, purpose: Purpose, target: Option<usize>) -> Forecast {
         if let Some(difference) = self.difference_between_backups() {
             return Forecast::Refused {
                 reason: format!("two nodes could take over, because {difference}"),
@@ -91,7 +99,7 @@ impl<'a> Succession<'a> {
 
         match target {
             Some(target) => self.for_target(target),
-            None => self.for_any_node(),
+            None => self.for_any_node(purpose),
         }
     }
 
@@ -103,13 +111,18 @@ impl<'a> Succession<'a> {
 
     /// Returns why no switchover should begin without an operator. Unlike a command, that needs a known successor.
     pub(super) fn refusal(&self) -> Option<String> {
-        match self.forecast(None) {
+        match self.forecast_for(Purpose::Failover, None) {
             Forecast::Refused { reason, .. } => Some(reason),
             _ if self.winners().is_empty() => {
                 Some("no other node is known to be able to take over".to_owned())
             }
             Forecast::Standby | Forecast::Unknown => None,
         }
+    }
+
+    /// Returns the nodes of which one wins the election.
+    pub(super) fn next_masters(&self) -> Vec<usize> {
+        self.winners().iter().map(|winner| winner.node).collect()
     }
 
     /// Describes why two electable backups would not accept each other's adverts.
@@ -127,10 +140,10 @@ impl<'a> Succession<'a> {
         None
     }
 
-    fn for_any_node(&self) -> Forecast {
+    fn for_any_node(&self, purpose: Purpose) -> Forecast {
         let winners = self.winners();
         for winner in &winners {
-            let Some(obstacle) = Purpose::Switchover.blocker(&winner.obstacles) else { continue };
+            let Some(obstacle) = purpose.blocker(&winner.obstacles) else { continue };
             if obstacle.is_difference() {
                 return Forecast::unfit_successor(winner.label, &obstacle, DIFFERENCE_REMEDY);
             }
@@ -174,6 +187,8 @@ impl<'a> Succession<'a> {
 
         let remedy = if self.peers.iter().any(PossibleSuccessor::lacks_only_the_role) {
             "Move the role to another node; the VIP follows it"
+        } else if self.peers.iter().any(PossibleSuccessor::is_unserving) {
+            "Repair the unserving node and run `vrrpd switchover --back` there, or add --force to go ahead anyway"
         } else {
             "Repair another node, or add --force to go ahead anyway"
         };

@@ -61,6 +61,8 @@ pub enum SwitchoverAnswer {
     Refused(String),
     /// The command must not run unless this node's health checks recover. The text is the message for the operator.
     Unhealthy(String),
+    /// The command must not run unless this node passes its own test. The text is the message for the operator.
+    FailsOwnTest(String),
     /// `--to` matches no node, or several. The text is the message for the operator.
     UnknownNode(String),
     /// Every node has answered, and those that will win the elections are standbys.
@@ -144,21 +146,29 @@ impl SwitchoverReview<'_> {
 
     fn rejoin(&self, names: &[String], needs_health: bool) -> SwitchoverAnswer {
         let groups = select(&self.groups, names);
-        if needs_health && let Some(message) = self.ill_health(&groups) {
+        if needs_health && let Some(message) = self.ill_health(&groups, |rejoin| rejoin.ill_health()) {
             return SwitchoverAnswer::Unhealthy(message);
+        }
+        if needs_health && let Some(message) = self.ill_health(&groups, |rejoin| rejoin.failed_own_test()) {
+            return SwitchoverAnswer::FailsOwnTest(message);
         }
         conclude(&groups, false, |group| Rejoin::new(self.topology, group, self.local).forecast())
     }
 
-    /// Returns the refusal for the `groups` whose checks fail. If any is in maintenance, the others do not matter.
-    fn ill_health(&self, groups: &[&ElectionGroup<'_>]) -> Option<String> {
+    /// Returns the refusal for the `groups` in which `examine` finds a failure. If any is in maintenance, the others do
+    /// not matter.
+    fn ill_health(
+        &self,
+        groups: &[&ElectionGroup<'_>],
+        examine: impl Fn(&Rejoin<'_>) -> Option<String>,
+    ) -> Option<String> {
         let is_in_maintenance =
             |group: &ElectionGroup<'_>| group.instances_on(self.local).any(|own| own.report.maintenance);
         let ends_maintenance = groups.iter().any(|group| is_in_maintenance(group));
 
         let mut lines = Vec::new();
         for group in groups.iter().filter(|group| is_in_maintenance(group) == ends_maintenance) {
-            let reason = Rejoin::new(self.topology, group, self.local).ill_health();
+            let reason = examine(&Rejoin::new(self.topology, group, self.local));
             lines.extend(reason.map(|reason| format!("{}: {reason}", group.name)));
         }
         let remedy = if ends_maintenance {

@@ -58,6 +58,11 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         acts_on_master: words.contains(&"+acts"),
         awaits_adverts: false,
         paused_probe: None,
+        rank: None,
+        rising_checks: Vec::new(),
+        own_test: None,
+        probe_has_passed: false,
+        failed_successor: None,
         notifies: false,
         notified_at: None,
         verifies_move: false,
@@ -74,6 +79,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
                 failure: words.contains(&"+local").then_some(FailureKind::Local),
                 answered_at: words.contains(&"+answered").then(|| time(NOW - 1)),
                 fails_after_ms: None,
+                failed_paths: Vec::new(),
             })
         }),
         silent_link: words.iter().find(|word| word.starts_with("+group")).map(|word| SilentLink {

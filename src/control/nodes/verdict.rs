@@ -218,26 +218,67 @@ impl<'a> VerdictBuilder<'a> {
             for &failing in observers.failing() {
                 self.add_failing_observer(failing, label);
             }
-        } else if let Some(&FailingObserver { member, error, kind }) = observers.failing().first() {
-            let label = self.cluster.label(member.node);
-            self.status.observer = Some(label.to_owned());
-            self.status.is_unanswered = observers.failing().iter().any(|one| one.kind != FailureKind::Local);
-            let text = format!("is held by {holder}, but the client probe from {label} fails: {error}");
-            let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
-            let mut remedy = probe_remedy(kind, holder, label);
-            // A wrong or late response usually comes from backends that all nodes share.
-            let may_move = matches!(
-                kind,
-                FailureKind::Refused | FailureKind::Silent | FailureKind::SilentDns | FailureKind::Unknown
-            );
-            if may_move && backups.iter().any(ClassifiedBackup::is_healthy) {
-                let name = argument(master.unwrap_or(member).report);
-                remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");
+        } else if let Some(&failing) = observers.failing().first() {
+            // A response that the probe rejects has reached it, so the path is not at fault.
+            let has_response = matches!(failing.kind, FailureKind::Response | FailureKind::Slow);
+            if !has_response && master.is_some_and(|master| master.report.serves_other_hosts()) {
+                self.status.verification = Verification::Unverified;
+                return self.add_isolated_observer(holder, failing);
             }
-            self.add(VipVerdict::MasterFailing, finding.with_remedy(remedy));
+            self.status.is_unanswered = observers.failing().iter().any(|one| one.kind != FailureKind::Local);
+            self.add_probe_outage(holder, master, failing, backups);
         } else {
             self.check_unresolved_outage(Some(holder), master);
         }
+    }
+
+    fn add_probe_outage(
+        &mut self,
+        holder: &str,
+        master: Option<Member<'_>>,
+        FailingObserver { member, error, kind }: FailingObserver<'_>,
+        backups: &[ClassifiedBackup<'_>],
+    ) {
+        let label = self.cluster.label(member.node);
+        self.status.observer = Some(label.to_owned());
+        let mut text = format!("is held by {holder}, but the client probe from {label} fails: {error}");
+        let mut remedy = probe_remedy(kind, holder, label);
+
+        // A wrong or late response usually comes from backends that all nodes share.
+        let may_move = matches!(
+            kind,
+            FailureKind::Refused | FailureKind::Silent | FailureKind::SilentDns | FailureKind::Unknown
+        );
+        let is_better =
+            |backup: &ClassifiedBackup<'_>| backup.is_healthy() && !backup.member.report.fails_own_test();
+        if master.is_some() && self.router.members().all(|one| one.report.fails_own_test()) {
+            text += "; all nodes fail the same request at their own addresses";
+            remedy = "Check what the nodes share, such as the backends. A move of the VIP would not help."
+                .to_owned();
+        } else if may_move && backups.iter().any(is_better) {
+            let name = argument(master.unwrap_or(member).report);
+            remedy += &format!(" To move the VIP meanwhile, run `vrrpd switchover {name}` on {holder}.");
+        }
+
+        let finding = self.finding(FindingKind::ClientProbeFailed, [member.node], &text);
+        self.add(VipVerdict::MasterFailing, finding.with_remedy(remedy));
+    }
+
+    /// Reports a client probe that fails although `holder` passes its own test and answers other hosts.
+    fn add_isolated_observer(
+        &mut self,
+        holder: &str,
+        FailingObserver { member, error, .. }: FailingObserver<'_>,
+    ) {
+        let label = self.cluster.label(member.node);
+        let text = format!("answers other hosts on {holder}, but not the client probe from {label}: {error}");
+        let remedy = format!(
+            "Check the firewall and the routes of {label}, which may not serve clients after a failover either, and the \
+             firewall rules for its address on {holder}."
+        );
+        let finding = self.warning(FindingKind::ClientProbeFailed, [member.node], &text).with_remedy(remedy);
+        self.status.problems.push(finding.clone());
+        self.findings.push(finding);
     }
 
     /// Keeps reporting a failed client probe during and after a move, until a probe succeeds.

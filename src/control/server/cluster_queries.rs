@@ -38,7 +38,9 @@ async fn allow_or_await_adverts(
     let any_instance =
         |matches: fn(&InstanceReport) -> bool| service.cache().instance_reports().iter().any(matches);
     service.refresh(Needs::Report, Duration::ZERO).await;
-    if let answer @ SwitchoverAnswer::Unhealthy(_) = query.answer(&service.cache().known_nodes()) {
+    if let answer @ (SwitchoverAnswer::Unhealthy(_) | SwitchoverAnswer::FailsOwnTest(_)) =
+        query.answer(&service.cache().known_nodes())
+    {
         return Some(answer);
     }
 

@@ -176,6 +176,11 @@ async fn serve_remote_request(
         Err(response) => return http::write(stream, &response).await,
     };
     let response = match routes::route(&request) {
+        _ if !service.cache().description().admits(client) => http::error_response(
+            403,
+            ErrorCode::NotPermitted,
+            "this port answers only the addresses in `nodes`; a `metrics` line opens it to other hosts",
+        ),
         Ok(Route::Metrics { names, .. }) => metrics_response(service, client, names).await,
         Ok(Route::Page) => page_response(service, client).await,
         Ok(Route::Node { has_changed }) => {
@@ -241,9 +246,8 @@ async fn nodes_response(service: &ControlService) -> Response {
         return http::json(503, &ErrorBody::vrrp_unresponsive());
     }
     let Some(cluster) = service.cache().cluster() else {
-        let message = "the running configuration has no `nodes` line; on every node, add `@vrrpd metrics ADDRESS:9165` with \
-                       its own address and `@vrrpd nodes ADDRESS:9165 ADDRESS:9165 ...` with all of them to `global_defs`, \
-                       then run `vrrpd reload`";
+        let message = "the running configuration has no `nodes` line; on every node, add `@vrrpd nodes ADDRESS:9165 \
+                       ADDRESS:9165 ...` with the addresses of all nodes to `global_defs`, then run `vrrpd reload`";
         return http::error_response(404, ErrorCode::NoNodes, message);
     };
     http::json(200, &*cluster)

@@ -333,6 +333,7 @@ impl StateCache {
             group: described.group.clone(),
             priority: status.priority.get(),
             configured_priority: described.priority,
+            rank: status.rank.map(Into::into),
             preempt: described.preempt,
             master: view.master(),
             takes_over_after: view.takes_over_after(),

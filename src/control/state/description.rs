@@ -128,6 +128,11 @@ impl Description {
         self
     }
 
+    /// Whether a TCP listener answers `client`. Without `metrics`, only `nodes` has opened it.
+    pub(crate) fn admits(&self, client: &Client) -> bool {
+        !self.listeners.is_empty() || self.is_node(client)
+    }
+
     /// Whether `client` connects from an address in the `nodes` line.
     pub(crate) fn is_node(&self, client: &Client) -> bool {
         matches!(client, Client::Host(address) if self.output_policy.is_node(*address))

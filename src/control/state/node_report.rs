@@ -10,7 +10,7 @@ use vrrpd_proto::health::{Code, Failure, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
-use vrrpd_proto::track::ClientProbeState;
+use vrrpd_proto::track::{ClientProbeState, OwnTestResult, RunResult};
 use vrrpd_proto::vrrp::{AdminState, AdvertStatus, Conflict, Difference, State};
 
 use super::cache::StateCache;
@@ -19,11 +19,11 @@ use super::flapping::Flapping;
 use super::monitors;
 use super::role_failures::{RoleFailures, tracked_failure};
 use super::server_failures::ServerFailures;
-use crate::api::{SCHEMA, Timestamp};
+use crate::api::{OwnTestState, SCHEMA, Timestamp};
 use crate::moves::MoveStatus;
 use crate::nodes::{
-    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, PausedProbe, ServiceReport,
-    SilentLink,
+    CheckReport, ClientProbeReport, InstanceReport, NodeReport, OutageReport, OwnTestReport, PausedProbe,
+    ServiceReport, SilentLink,
 };
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
@@ -124,6 +124,8 @@ pub(crate) fn node_report<'a>(
     let roles = RoleFailures::new(cache);
     let flapping = Flapping::of(cache, now).certain_instances();
 
+    let rising = rising_checks(cache);
+
     let mut reports = Vec::new();
     for (described, status) in instances {
         let name = described.name.as_str();
@@ -144,6 +146,7 @@ pub(crate) fn node_report<'a>(
             state: status.state.into(),
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
+            rank: status.rank.map(Into::into),
             holds_vip: is_master && !status.lacks_vip && !failures.lacks_vips.contains(name),
             maintenance: is_in_maintenance(status),
             abstains: status.abstains(),
@@ -163,6 +166,7 @@ pub(crate) fn node_report<'a>(
             second_holder: if is_master { other_holders(status).next().map(Conflict::peer) } else { None },
             service_down: failures.is_service_down(name, &services)
                 || (is_master && server_failures.is_outage(described.vips())),
+            rising_checks: failing.iter().filter(|failure| is_rising(failure, &rising)).cloned().collect(),
             failing,
             role_checks,
             waits_for: waits_for(status),
@@ -170,6 +174,9 @@ pub(crate) fn node_report<'a>(
             client_probe: client_probe(cache, described, status),
             probe_outage: probe_outage(cache, described, status),
             paused_probe: paused_probe(status),
+            own_test: own_test(cache, status),
+            probe_has_passed: moves.is_some_and(|moves| moves.probe_has_passed),
+            failed_successor: moves.and_then(|moves| moves.failed_successor.clone()),
             acts_on_master: described.acts_on_master,
             notifies: described.acts_on_master && status.notified_at.is_none(),
             notified_at: status
@@ -227,7 +234,41 @@ fn client_probe(
         fails_after_ms: Some(time_to_fail.as_millis().try_into().unwrap_or(u32::MAX)),
         inherited: matches!(state, ClientProbeState::Inherited(_)),
         follows_move: probe.follows_move,
+        failed_paths: failure.map(|failure| failure.paths.clone()).unwrap_or_default(),
     })
+}
+
+fn own_test(cache: &StateCache, status: &InstanceStatus) -> Option<OwnTestReport> {
+    let probe = status.client_probe.as_ref()?;
+    let test = probe.own_test.as_ref()?;
+    let (state, error) = match &test.result {
+        OwnTestResult::Pending => (OwnTestState::Pending, String::new()),
+        OwnTestResult::Unknown => (OwnTestState::Unknown, String::new()),
+        OwnTestResult::Passing => (OwnTestState::Passing, String::new()),
+        OwnTestResult::Failing(error) => (OwnTestState::Failing, error.to_string()),
+    };
+    Some(OwnTestReport {
+        state,
+        since: cache.clock().at(test.since),
+        error,
+        confirmed: test.is_confirmed,
+        answers_clients: probe.answers_clients,
+    })
+}
+
+/// Returns the names of the checks that count as failed, although their last run has passed.
+fn rising_checks(cache: &StateCache) -> HashSet<&str> {
+    let mut names = HashSet::new();
+    for script in &cache.global().scripts {
+        if script.passes == Some(false) && script.last_result.as_ref().is_some_and(RunResult::is_success) {
+            names.insert(script.name.as_str());
+        }
+    }
+    names
+}
+
+fn is_rising(failure: &Failure, rising: &HashSet<&str>) -> bool {
+    matches!(failure, Failure::Check(name) if rising.contains(name.as_str()))
 }
 
 fn paused_probe(status: &InstanceStatus) -> Option<PausedProbe> {

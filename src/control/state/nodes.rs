@@ -87,6 +87,19 @@ impl PolledNodes {
         self.entries.iter().filter(|entry| !entry.is_own).map(|entry| entry.view.address).collect()
     }
 
+    /// Returns the address from which to poll `address`, unless the kernel may choose it. A node without `metrics` answers
+    /// only the listed addresses, and the kernel may prefer a VIP.
+    pub fn source_for(&self, address: SocketAddr) -> Option<IpAddr> {
+        let own = self.entries.iter().filter(|entry| entry.is_own).map(|entry| entry.view.address.ip());
+        let sources: Vec<IpAddr> = own.filter(|own| own.is_ipv4() == address.is_ipv4()).collect();
+        match sources[..] {
+            [only] if self.listeners.is_empty() && only.is_loopback() == address.ip().is_loopback() => {
+                Some(only)
+            }
+            _ => None,
+        }
+    }
+
     /// Records that a command has changed this node, which the next poll of each other node must announce.
     pub fn record_command(&mut self) {
         for entry in &mut self.entries {

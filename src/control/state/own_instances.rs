@@ -15,13 +15,17 @@ use crate::nodes::{OwnInstance, OwnProbe, escape};
 pub(super) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> {
     let mut instances = HashMap::new();
     for (described, status) in cache.instances() {
+        let unserving = status.admin_override.as_ref().filter(|admin| admin.is_unserving());
+        let own_priority = if unserving.is_some() { described.priority } else { status.priority.get() };
         let outranks_master = match status.adverts {
-            AdvertStatus::From(_, priority) => Some(status.priority > priority),
+            AdvertStatus::From(_, priority) => Some(own_priority > priority.get()),
             AdvertStatus::Absent | AdvertStatus::Unknown => None,
         };
         let drain = status.drain.as_ref().map(|drain| Drain::of(**drain, cache.clock()));
         let instance = OwnInstance {
             admin: status.admin_override.as_ref().map(|admin| admin.state).unwrap_or_default(),
+            is_unserving: unserving.is_some(),
+            awaits_own_test: unserving.is_some_and(|admin| admin.info.own_test_failed),
             outranks_master,
             preempts_at_once: described.preempts_at_once,
             has_master_scripts: described.has_master_scripts,

@@ -13,10 +13,16 @@ pub(super) fn describe(state: &AdminStatus, what: &str) -> String {
     format!("{what} since {}, by {}{until}{reason}", clock(state.since), state.by)
 }
 
+fn describe_unserving(state: &AdminStatus) -> String {
+    format!("unserving since {}: {}", clock(state.since), state.reason)
+}
+
 /// Returns the notes of `vrrpd status` for an instance that is in maintenance or held after a switchover.
 pub(super) fn notes(instance: &Instance) -> impl Iterator<Item = String> {
     let maintenance = instance.maintenance.as_ref().map(|one| describe(one, "in maintenance"));
-    let hold = instance.hold.as_ref().map(|one| describe(one, "held after a switchover"));
+    let hold = instance.hold.as_ref().map(|one| {
+        if one.is_automatic { describe_unserving(one) } else { describe(one, "held after a switchover") }
+    });
     maintenance.into_iter().chain(hold)
 }
 
@@ -29,7 +35,12 @@ pub(super) fn sentences(instance: &Instance) -> Vec<String> {
         let what = describe(one, "has been in maintenance");
         sentences.push(format!("{name} {what}. To end it, run `vrrpd maintenance off {argument}`"));
     }
-    if let Some(one) = &instance.hold {
+    if let Some(one) = instance.hold.as_ref().filter(|one| one.is_automatic) {
+        let what = describe_unserving(one);
+        sentences.push(format!(
+            "{name} has been {what}. After a repair, run `vrrpd switchover --back {argument}`"
+        ));
+    } else if let Some(one) = &instance.hold {
         let what = describe(one, "has been held after a switchover");
         let outranks_master =
             instance.master.as_ref().is_none_or(|master| master.priority < instance.priority);

@@ -10,7 +10,7 @@ use super::state_tones::StateTones;
 use super::style::{Style, Tone};
 use super::table::{self, Cell, align_with_notes};
 use super::{admin, services};
-use crate::api::{Instance, InstanceState, Node};
+use crate::api::{Instance, InstanceState, Node, ReportedRank};
 
 const HEADER: [&str; 8] = ["NAME", "STATE", "SINCE", "PRIORITY", "MASTER", "ADDRESS", "INTERFACE", "VRID"];
 /// The number of columns that even a narrow terminal shows. The others only repeat the configuration.
@@ -108,8 +108,15 @@ pub(crate) fn priority(instance: &Instance) -> String {
 /// Returns short notes that explain an instance's state and priority, and what it is waiting for.
 pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     let mut notes = instance.faults.clone();
-    let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
-    notes.extend(lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight)));
+    match &instance.rank {
+        None | Some(ReportedRank::Healthy) => {
+            let lowered = instance.weights.iter().filter(|weight| weight.weight < 0);
+            notes.extend(lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight)));
+        }
+        // The note on the administrative state has the reason.
+        Some(ReportedRank::Unserving) => {}
+        Some(rank) => notes.push(rank.to_string()),
+    }
     notes.extend(admin::notes(instance));
     notes.extend(instance.drain.as_deref().map(describe_drain));
     notes.extend(instance.drain_warning.clone());

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Probe, Scheduling, TlsClient};
 use vrrpd_model::text::{Redacted, visible_within};
 use vrrpd_proto::balancer::{CheckFailure, Outcome, ServerProbe, SmtpFault};
-use vrrpd_proto::track::{ClientFailure, Flow};
-use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TlsFiles, Vips};
+use vrrpd_proto::track::{ClientFailure, FailureKind, Flow};
+use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TestAddresses, TlsFiles, Vips};
 
 use crate::daemon::process::confinement::Confinement;
 
@@ -45,8 +45,8 @@ pub(crate) enum Job {
     RealServer(Arc<ServerProbe>),
     /// The probes of a `vrrp_script`, with their common timeout.
     Script(Arc<[Probe]>, Duration, Closing),
-    /// The `client_probe` lines of an instance, with their common timeout.
-    Client(Arc<[Probe]>, Duration, Closing),
+    /// The `client_probe` lines of an instance, with their common timeout. An own test has other destinations.
+    Client(Arc<[Probe]>, Duration, Closing, Option<TestAddresses>),
 }
 
 /// The result of one run. Unlike [`Outcome`], it cannot set a weight.
@@ -54,8 +54,8 @@ pub(crate) enum Job {
 pub(crate) enum RunOutcome {
     Passed,
     Failed(Redacted, Option<SmtpFault>),
-    /// A probe of a [`Job::Script`] has failed, because its connection was refused.
-    Refused(Redacted),
+    /// A probe of a [`Job::Script`] has failed.
+    ProbeFailed(FailureKind, Redacted),
     /// A local error prevented the run, so the state of the server is unknown.
     Unknown(String),
     /// The result of a [`Job::Client`].
@@ -76,12 +76,14 @@ impl RunOutcome {
         match self {
             Self::Passed => Self::Passed,
             Self::Failed(reason, smtp) => Self::Failed(reason.map(sanitize), smtp),
-            Self::Refused(reason) => Self::Refused(reason.map(sanitize)),
+            Self::ProbeFailed(kind, reason) => Self::ProbeFailed(kind, reason.map(sanitize)),
             Self::Unknown(reason) => Self::Unknown(sanitize(&reason)),
             Self::Client { failure, mut flows } => {
                 flows.truncate(Flow::MAX_PER_RUN);
-                let failure =
-                    failure.map(|failure| ClientFailure { text: failure.text.map(sanitize), ..failure });
+                let failure = failure.map(|mut failure| {
+                    failure.paths.truncate(Flow::MAX_PER_RUN);
+                    ClientFailure { text: failure.text.map(sanitize), ..failure }
+                });
                 Self::Client { failure, flows }
             }
         }
@@ -104,7 +106,7 @@ impl From<RunOutcome> for Outcome {
             RunOutcome::Passed => Self::Passed { weight: None },
             RunOutcome::Failed(reason, smtp) => Self::Failed(CheckFailure::Network { reason, smtp }),
             RunOutcome::Unknown(reason) => Self::Unknown(reason),
-            RunOutcome::Refused(_) | RunOutcome::Client { .. } => {
+            RunOutcome::ProbeFailed(..) | RunOutcome::Client { .. } => {
                 Self::Unknown("the check client has sent an invalid result".to_owned())
             }
         }

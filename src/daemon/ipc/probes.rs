@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{ClientProbe, Model, Probe, VrrpScript};
 use vrrpd_model::units::{Instant, stable_hash};
 use vrrpd_proto::track::{ClientFailure, ClientRun, Flow, ProbeKey, RunEnd, RunResult};
-use vrrpd_sys::checker::ProbeFailure;
+use vrrpd_sys::checker::{ProbeFailure, TestAddresses};
 use vrrpd_sys::kernel;
 
 use super::subscriber::Subscriber;
@@ -23,7 +23,8 @@ pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
 pub(crate) const MAX_RUNS_PER_REQUEST: usize = 16;
 /// Upper limit of the bytes that one result takes in a datagram, with both forms of its text.
 const BYTES_PER_RESULT: usize = 2 * ProbeFailure::MAX_LEN + 64 + Flow::MAX_PER_RUN * BYTES_PER_FLOW;
-const BYTES_PER_FLOW: usize = 48;
+/// The bytes of a flow, and of the path of a failed line.
+const BYTES_PER_FLOW: usize = 88;
 
 /// The result of one run of the probes with this key.
 pub(crate) type ProbeResult = (ProbeKey, ProbeReport);
@@ -45,8 +46,8 @@ pub(crate) enum ProbeRequest {
 }
 
 impl ProbeRequest {
-    /// Upper limit of the length of a datagram. A number takes at most 10 bytes.
-    pub(crate) const MAX_LEN: usize = 10 * (2 * MAX_RUNS_PER_REQUEST + 2);
+    /// Upper limit of the length of a datagram. A number takes at most 10 bytes, and the own addresses 40.
+    pub(crate) const MAX_LEN: usize = (2 * 10 + 40) * MAX_RUNS_PER_REQUEST + 2 * 10;
 }
 
 /// One run of a client probe.
@@ -55,12 +56,19 @@ pub(crate) struct ClientRunRequest {
     pub(crate) key: ProbeKey,
     /// One bit for each of the first 64 lines, which keeps the size of a request fixed. Later lines always run.
     skipped_lines: u64,
+    /// Set for an own test.
+    pub(crate) own: Option<TestAddresses>,
 }
 
 impl ClientRunRequest {
     /// Requests a run without the lines at the positions `skipped`.
     pub(crate) fn new(key: ProbeKey, skipped: impl Iterator<Item = usize>) -> Self {
-        Self { key, skipped_lines: skipped.fold(0, |bits, line| bits | Self::bit(line)) }
+        Self { key, skipped_lines: skipped.fold(0, |bits, line| bits | Self::bit(line)), own: None }
+    }
+
+    /// Turns the request into one for the own test at these addresses.
+    pub(crate) fn for_own_test(self, own: TestAddresses) -> Self {
+        Self { key: self.key.of_own_test(), own: Some(own), ..self }
     }
 
     /// Returns those of the client probe's `lines` that must run.
@@ -188,17 +196,17 @@ fn sanitized(report: ProbeReport) -> ProbeReport {
         ProbeReport::Check(result) => {
             let cause = || result.output.clone().unwrap_or_default().visible_within(ProbeFailure::MAX_LEN);
             let at = result.at.min(now);
-            if result.end == RunEnd::ProbeRefused {
-                ProbeReport::Check(RunResult::of_refusal(at, cause()))
+            if matches!(result.end, RunEnd::ProbeRefused | RunEnd::ProbeTimedOut) {
+                ProbeReport::Check(RunResult { at, end: result.end, output: Some(cause()) })
             } else {
                 ProbeReport::Check(RunResult::of_probes(at, (!result.is_success()).then(cause)))
             }
         }
         ProbeReport::Client(ClientRun { began, failure, mut flows }) => {
             flows.truncate(Flow::MAX_PER_RUN);
-            let failure = failure.map(|failure| ClientFailure {
-                text: failure.text.visible_within(ProbeFailure::MAX_LEN),
-                ..failure
+            let failure = failure.map(|mut failure| {
+                failure.paths.truncate(Flow::MAX_PER_RUN);
+                ClientFailure { text: failure.text.visible_within(ProbeFailure::MAX_LEN), ..failure }
             });
             ProbeReport::Client(ClientRun { began: began.min(now), failure, flows })
         }

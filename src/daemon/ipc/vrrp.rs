@@ -9,6 +9,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint, Sources};
+use vrrpd_control::moves::ServiceWatch;
 use vrrpd_control::{Description, Identity, InstanceTransition, StatusBatch};
 use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::{Service, VirtualService};
@@ -357,6 +358,8 @@ pub(crate) enum ToVrrp {
     ReportedMaster(String, IpAddr),
     /// Requests a run of the client probes of the named instances at once, because a move waits for it.
     RunClientProbes(Vec<String>),
+    /// Requests current evidence of whether this node serves clients.
+    WatchServices(Vec<ServiceWatch>),
 }
 
 /// A message from the VRRP process to the supervisor.

@@ -61,6 +61,8 @@ struct Fields {
     reset_connections: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     fast_handover: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_ranked: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     drain_connections: Option<Duration>,
     routes: Vec<Route>,

@@ -385,6 +385,7 @@ impl<'a> Supervisor<'a> {
             Request::RunProbes(instances) => {
                 self.children.vrrp_mut().send(&ToVrrp::RunClientProbes(instances))
             }
+            Request::Watch(watches) => self.children.vrrp_mut().send(&ToVrrp::WatchServices(watches)),
             Request::Publish(moves) => self.children.control_mut().set_moves(moves),
             Request::Server { id, by, command } => {
                 if let Some(outcome) = self.children.override_server(id, &command, by.to_string()) {

@@ -19,6 +19,10 @@ struct TrackedChecks<'s> {
 /// Compares each instance of a virtual router with the one that tracks the most checks. Only their number must agree,
 /// because nodes may give the same check different names.
 pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<Inconsistency>) {
+    if let Some(difference) = compare_ranks(nodes, router) {
+        return found.push(difference);
+    }
+
     let mut known = Vec::new();
     for &member in router.members() {
         known.push(TrackedChecks { member, names: member.instance.checks.iter().collect() });
@@ -47,6 +51,20 @@ pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<I
         );
         found.push(Inconsistency { summary: Some(summary), ..difference });
     }
+}
+
+/// Finds an instance without a `probe` line whose peer has one.
+fn compare_ranks(nodes: &[Node<'_>], router: &Router<'_>) -> Option<Inconsistency> {
+    let ranked = router.members().iter().find(|member| member.instance.is_ranked)?;
+    let &unranked = router.members().iter().find(|member| !member.instance.is_ranked)?;
+
+    let (has, lacks) = (nodes[ranked.node].name, nodes[unranked.node].name);
+    let summary = format!("the instance has a `probe` line on {has}, but not on {lacks}");
+    let text = format!(
+        "{summary}, so a failed {lacks} can outrank a working {has}; give all nodes the same `probe` line"
+    );
+    let difference = Inconsistency::of_instance(unranked, ranked.node, "ranks-differ", "probe", text);
+    Some(Inconsistency { summary: Some(summary), ..difference })
 }
 
 #[cfg(test)]

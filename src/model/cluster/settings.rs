@@ -87,6 +87,8 @@ pub struct InstanceSettings {
     /// The names of the tracked scripts, processes and files.
     #[serde(default)]
     pub(super) checks: Vec<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) is_ranked: bool,
     /// `drain_connections`; `None` without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) drain_seconds: Option<u64>,
@@ -236,6 +238,7 @@ impl InstanceSettings {
             excluded: addresses(&instance.excluded),
             lease,
             checks: check_names(instance),
+            is_ranked: instance.is_ranked,
             drain_seconds: instance.drain_connections.map(|time| time.as_secs()),
             secrets: Authentication::None,
         }

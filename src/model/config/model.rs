@@ -97,6 +97,11 @@ impl Model {
         names
     }
 
+    /// Whether the daemon listens at its own entries of `nodes`, and only for the listed nodes.
+    pub fn listens_only_for_nodes(&self) -> bool {
+        self.global.control && self.global.metrics.addresses.is_empty() && !self.global.nodes.is_empty()
+    }
+
     /// Returns the `metrics` addresses that belong to a single node, in ascending order. There are none if a listener
     /// has the unspecified address. Loopback addresses, VIPs and static addresses are omitted.
     pub fn metrics_node_addresses(&self) -> Vec<IpAddr> {

@@ -1,4 +1,4 @@
-//! `probe` in a `vrrp_script`: a health check that vrrpd performs itself, without a helper program.
+//! `probe`: a health check that vrrpd performs itself, without a helper program.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -49,7 +49,7 @@ pub struct ProbeEndpoint {
     pub port: u16,
 }
 
-/// A probe that sends an HTTP `GET` request. Redirects are not followed.
+/// A probe that sends an HTTP `GET` request. Only a client probe with the default status follows redirects.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HttpProbe {
     /// Whether the scheme is `https`.
@@ -190,6 +190,29 @@ impl HttpProbe {
     /// Returns the port of a URL that names none.
     pub const fn default_port(tls: bool) -> u16 {
         if tls { 443 } else { 80 }
+    }
+
+    /// Returns the value of the `Host` header. Like curl's, it has no IPv6 zone and no default port.
+    pub fn host_header(&self) -> String {
+        if let Some(host) = &self.host {
+            return host.clone();
+        }
+        let host = match &self.endpoint.host {
+            ProbeHost::Localhost => "localhost".to_owned(),
+            ProbeHost::Address { ip: IpAddr::V4(ip), .. } => ip.to_string(),
+            ProbeHost::Address { ip: IpAddr::V6(ip), .. } => format!("[{ip}]"),
+        };
+        let port = self.endpoint.port;
+        if port == Self::default_port(self.tls) { host } else { format!("{host}:{port}") }
+    }
+
+    /// Returns the name or address in a `Host` header value, as a certificate lists it.
+    pub fn without_port(host: &str) -> &str {
+        match host.strip_prefix('[') {
+            Some(rest) => rest.split_once(']').map_or(rest, |(address, _)| address),
+            None if host.parse::<IpAddr>().is_ok() => host,
+            None => host.split_once(':').map_or(host, |(name, _)| name).trim_end_matches('.'),
+        }
     }
 
     /// Splits `path` before its `?`.

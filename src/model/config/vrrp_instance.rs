@@ -75,6 +75,8 @@ pub struct VrrpInstance {
     /// falls. It is the same for all members of a sync group, and off with a `vrrp_takeover`.
     #[serde(default)]
     pub fast_handover: bool,
+    /// Whether the instance or a member of its sync group has a `probe` line. [`Self::track_scripts`] has the checks.
+    pub is_ranked: bool,
     /// `drain_connections`: for how long the TCP connections of the previous master outlast a planned move. See
     /// [`super::DrainScope`] for the connections to which it applies.
     #[serde(default)]
@@ -158,6 +160,7 @@ impl VrrpInstance {
             promote_secondaries: false,
             reset_connections: false,
             fast_handover: false,
+            is_ranked: false,
             drain_connections: None,
             routes: Vec::new(),
             rules: Vec::new(),

@@ -17,6 +17,8 @@ pub enum Test {
     Readable(String),
     /// `probe` lines: success when all of them succeed. Never empty in a configuration that the daemon accepts.
     Probes(Vec<Probe>),
+    /// The `probe` lines of a `vrrp_instance`, whose results set its [`Rank`](crate::units::Rank).
+    Ranking(Vec<Probe>),
 }
 
 /// A `vrrp_script` block.
@@ -47,10 +49,40 @@ pub struct VrrpScript {
 }
 
 impl VrrpScript {
+    /// The end of the name of an instance's own check.
+    const RANKING_SUFFIX: &str = "/probe";
+
+    /// Creates the check for the `probe` lines of an instance.
+    pub fn ranking(instance: &str, advert_interval: Duration, probes: Vec<Probe>) -> Self {
+        /// The interval is also the timeout, and a busy service often misses a shorter one.
+        const MIN_INTERVAL: Duration = Duration::from_millis(150);
+        const FALL: NonZeroU32 = NonZeroU32::new(2).unwrap();
+
+        Self {
+            name: format!("{instance}{}", Self::RANKING_SUFFIX),
+            test: Test::Ranking(probes),
+            // Two failed runs then take as long as the three missed adverts of a dead master.
+            interval: (advert_interval * 3 / 2).max(MIN_INTERVAL),
+            timeout: None,
+            weight: Weight::FAULT,
+            reverse: false,
+            rise: NonZeroU32::MIN,
+            fall: FALL,
+            init_fail: false,
+            unproven: false,
+        }
+    }
+
+    /// Returns the instance whose `probe` lines the check runs, unless it is a `vrrp_script` block.
+    pub fn ranked_instance(&self) -> Option<&str> {
+        let Test::Ranking(_) = self.test else { return None };
+        self.name.strip_suffix(Self::RANKING_SUFFIX)
+    }
+
     /// Returns the `probe` lines of the check, which are empty if it runs a script.
     pub fn probes(&self) -> &[Probe] {
         match &self.test {
-            Test::Probes(probes) => probes,
+            Test::Probes(probes) | Test::Ranking(probes) => probes,
             Test::Run(_) | Test::Readable(_) => &[],
         }
     }

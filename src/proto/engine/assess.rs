@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{RoleChecks, Route, Rule, Transport, VirtualAddress, VrrpInstance};
-use vrrpd_model::units::{IfIndex, IfName, Priority, Weight, is_link_local};
+use vrrpd_model::units::{IfIndex, IfName, Priority, Rank, Weight, is_link_local};
 use vrrpd_model::weights::{Effect, effect_of_check, effect_of_file};
 
 use super::index::Index;
@@ -127,7 +127,8 @@ pub(super) fn assess(
 
     InstanceConditions {
         path: source.and_then(|source| path(settings, source, host.interfaces)),
-        priority: assessment.priority(settings.priority),
+        priority: assessment.priority(settings),
+        rank: assessment.rank,
         faults: assessment.faults,
         defers_fault: false,
         abstains: false,
@@ -175,6 +176,8 @@ struct Assessment {
     faults: Vec<Fault>,
     contributions: Vec<Contribution>,
     waiting: bool,
+    /// The lowest rank that any check gives the node.
+    rank: Rank,
     /// Whether the positive weight of a failed object is subtracted, instead of merely not being added.
     counts_withheld: bool,
 }
@@ -252,7 +255,7 @@ impl Assessment {
 
     fn tracked_objects(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
         self.tracked_interfaces(settings, host);
-        self.tracked_scripts(host);
+        self.tracked_scripts(settings, host);
         self.tracked_files(host);
         self.tracked_processes(host);
         self.tracked_sessions(settings, host);
@@ -271,8 +274,28 @@ impl Assessment {
         }
     }
 
-    fn tracked_scripts(&mut self, host: &HostView<'_>) {
+    /// Applies the `probe` lines of the instance or of another member of its sync group.
+    fn ranking_check(&mut self, settings: &VrrpInstance, check: &ScriptMonitor, rank: Rank) {
+        self.waiting |= check.state() == ScriptState::Unknown;
+        self.rank = self.rank.min(rank);
+
+        // A recovering node serves clients, so it has no penalty to report.
+        let is_reported = rank.is_failing() || !self.counts_withheld;
+        if is_reported && let Some(priority) = rank.priority() {
+            let weight = i64::from(priority.get()) - i64::from(settings.priority.get());
+            self.contributions
+                .push(Contribution { tracked: Tracked::Script(check.settings().name.clone()), weight });
+        }
+    }
+
+    fn tracked_scripts(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
         for script in &host.tracks.scripts {
+            let check = host.tracking.check(script.key);
+            if let Some(rank) = check.rank() {
+                self.ranking_check(settings, check, rank);
+                continue;
+            }
+
             let state = host.tracking.script_state(script.key, script.weight);
             self.waiting |= state == ScriptState::Unknown && script.weight.is_fault();
             let effect = match state {
@@ -322,13 +345,17 @@ impl Assessment {
     }
 
     /// Returns the effective priority. Tracked objects do not change the priority of an address owner.
-    fn priority(&self, configured: Priority) -> Priority {
-        let weights: i64 = self.contributions.iter().map(|contribution| contribution.weight).sum();
-        if configured.is_owner() {
-            configured
-        } else {
-            Priority::clamped(i64::from(configured.get()) + weights)
+    fn priority(&self, settings: &VrrpInstance) -> Priority {
+        if settings.priority.is_owner() {
+            return settings.priority;
         }
+        if let Some(of_rank) = self.rank.priority() {
+            return of_rank;
+        }
+
+        let weights: i64 = self.contributions.iter().map(|contribution| contribution.weight).sum();
+        let lowest = if settings.is_ranked { Rank::MIN_HEALTHY } else { 1 };
+        Priority::clamped((i64::from(settings.priority.get()) + weights).max(lowest.into()))
     }
 }
 

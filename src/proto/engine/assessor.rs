@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use vrrpd_model::config::Model;
-use vrrpd_model::units::Priority;
+use vrrpd_model::units::{Priority, Rank};
 
 use super::action::Listen;
 use super::assess::{self, HostView};
@@ -68,6 +68,9 @@ impl<'a> Assessor<'a> {
             if conditions.admin_state == AdminState::Yielding {
                 conditions.priority = Priority::clamped(1);
             }
+            if conditions.admin_state == AdminState::Hold && self.is_unserving(slot) {
+                self.rank_as_unserving(slot, &mut conditions);
+            }
             let id = self.instances.id(slot);
             conditions.abstains = self.admin.unheard().abstains(id);
             conditions.reported_master = self.admin.unheard().reported_master(id);
@@ -77,6 +80,24 @@ impl<'a> Assessor<'a> {
         }
         self.takeovers.restrict(slot, &self.instances[slot], &mut conditions);
         conditions
+    }
+
+    fn is_unserving(&self, slot: Slot) -> bool {
+        let mut members = self.groups.election_group(slot).into_iter();
+        members.any(|member| self.admin.is_unserving(self.instances.id(member)))
+    }
+
+    fn rank_as_unserving(&self, slot: Slot, conditions: &mut InstanceConditions) {
+        conditions.rank = conditions.rank.min(Rank::Unserving);
+        if let Some(priority) = conditions.rank.priority()
+            && !conditions.priority.is_owner()
+        {
+            conditions.priority = conditions.priority.min(priority);
+        }
+        // Only among ranks does a still lower priority show a node that is worse.
+        if self.model.instances[slot].is_ranked {
+            conditions.admin_state = AdminState::Ordinary;
+        }
     }
 
     /// Whether an instance's VIPs belong to virtual servers, and IPVS has rejected all of those. Returns

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::text::Redacted;
-use vrrpd_model::units::{Instant, Weight};
+use vrrpd_model::units::{Instant, Rank, Weight};
 use vrrpd_model::weights::{Effect, effect_of_file};
 
 use super::assess::{self, HostView};
@@ -177,7 +177,13 @@ fn describe_service_stop(of: &Circumstances<'_>) -> Redacted {
 
 fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) -> Redacted {
     let weights = lowering.iter().map(|(fault, weight)| {
-        describe_failure(fault, &of.host).map(|text| format!("{text} (weight {weight})"))
+        let rank = if let Fault::Probes(name) = fault {
+            of.host.check(name).and_then(ScriptMonitor::rank)
+        } else {
+            None
+        };
+        let effect = rank.map_or(format!("weight {weight}"), |rank| format!("rank {rank}"));
+        describe_failure(fault, &of.host).map(|text| format!("{text} ({effect})"))
     });
     let penalized = of.takeover.filter(|takeover| FailurePenalty::of(takeover.services()).is_some());
     let causes = join(weights.chain(penalized.and_then(describe_service_failure)));
@@ -202,6 +208,10 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
         add(is_up, tracked.weight, tracked.reverse, &|| Fault::InterfaceDown(tracked.name.clone()));
     }
     for script in &host.tracks.scripts {
+        if let Some(rank) = host.tracking.check(script.key).rank() {
+            add(rank == Rank::Healthy, script.weight, false, &|| host.tracking.check_fault(script.key));
+            continue;
+        }
         let state = host.tracking.script_state(script.key, script.weight);
         if matches!(state, ScriptState::Up | ScriptState::Down) {
             add(state == ScriptState::Up, script.weight, script.reverse, &|| {
@@ -246,6 +256,7 @@ fn describe_failure(fault: &Fault, host: &HostView<'_>) -> Redacted {
 
 fn describe_check(name: &str, check: &ScriptMonitor) -> Redacted {
     match (check.state(), check.last_failure()) {
+        (ScriptState::Up, _) if check.rank().is_some() => format!("check {name} has failed recently").into(),
         (ScriptState::Up, _) => format!("check {name} passes and is tracked with `reverse`").into(),
         (_, Some(failure)) => Redacted::with_detail(format_args!("check {name} failed"), &failure.describe()),
         (_, None) => format!("check {name} has not passed yet").into(),

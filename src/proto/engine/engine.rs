@@ -328,7 +328,8 @@ impl Engine {
             // The probes of a service fail once the shutdown has stopped it, which is no reason to enter FAULT.
             Event::Probed(_) if self.takeovers.is_shutting_down() => {}
             Event::Probed(results) => {
-                let affected = self.tracking.record_probe_results(now, results, out);
+                let affected =
+                    self.tracking.record_probe_results(now, results, self.elections.instances(), out);
                 self.reassess_all(now, affected, out);
             }
             Event::ProbesExpected => self.tracking.probe_deadlines().expect(now),
@@ -516,7 +517,6 @@ impl Engine {
             is_stopping,
         } = resume;
         self.restore_admin_states(admin_states);
-        self.operator.admin_mut().await_masters(now);
         self.operator.services_mut().restore(unmanaged.clone());
         self.tracking.resume_checks(checks);
         self.elections.groups_mut().resume(groups);
@@ -544,9 +544,11 @@ impl Engine {
         self.elections.withhold_vips(now, &self.takeovers);
         self.operator.services_mut().apply_unmanaged(&mut self.takeovers);
         for (slot, saved) in Slot::enumerate(&previous) {
-            if saved.is_some_and(|saved| saved.state == State::Master) || self.takeovers.is_resuming(slot) {
+            let was_master = saved.is_some_and(|saved| saved.state == State::Master);
+            if was_master || self.takeovers.is_resuming(slot) {
                 self.tracking.assume_no_faults(slot);
             }
+            self.operator.admin_mut().await_master(now, self.elections.instances().id(slot), was_master);
         }
         self.with_elections(now, out, |all, cx| all.start(&previous, cx));
         self.with_elections(now, out, |all, cx| all.resume_drains(resume, cx));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Model, SyncGroup, VrrpInstance};
-use vrrpd_model::units::{AdvertInterval, Instant, Priority};
+use vrrpd_model::units::{AdvertInterval, Instant, Priority, Rank};
 
 use super::assess::Tracked;
 use super::commands::AdminOverride;
@@ -59,6 +59,8 @@ pub struct InstanceStatus {
     /// When the instance's next timer expires.
     pub deadline: Option<Instant>,
     pub priority: Priority,
+    /// `None` for a healthy instance without a `probe` line.
+    pub rank: Option<Rank>,
     /// The source address of adverts.
     pub source: Option<IpAddr>,
     /// The reasons for the FAULT state.
@@ -76,7 +78,7 @@ pub struct InstanceStatus {
     pub counters: Counters,
     /// The maintenance or switchover command in effect for the instance, if any.
     pub admin_override: Option<AdminOverride>,
-    /// Whether the instance has received no advert since its automatic switchover began.
+    /// Whether the instance has received no advert since it became unserving.
     pub is_master_unheard: bool,
     /// The master that polls show meanwhile. The instance then stays out of the election.
     pub reported_master: Option<IpAddr>,
@@ -139,6 +141,7 @@ impl InstanceStatus {
     /// fencing details.
     pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&AdminOverride>) -> Self {
         let election = instance.election();
+        let rank = election.conditions().rank;
         let awaited_master = election.conditions().awaited_master.map(|awaited| awaited.peer);
         Self {
             state: election.reported_state(),
@@ -146,6 +149,7 @@ impl InstanceStatus {
             since,
             deadline: instance.deadline(),
             priority: election.priority(),
+            rank: (instance.settings().is_ranked || rank != Rank::Healthy).then_some(rank),
             source: election.source(),
             faults: election.conditions().faults.clone(),
             penalties: Vec::new(),

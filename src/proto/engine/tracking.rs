@@ -10,13 +10,16 @@ use rustc_hash::FxHashMap;
 use tracing::{debug, warn};
 use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpInstance, VrrpScript};
 use vrrpd_model::text::Redacted;
-use vrrpd_model::units::{Instant, Weight};
+use vrrpd_model::units::{Instant, Rank, Weight};
 
 use super::action::{Action, ScriptId};
 use super::check_queue::CheckQueue;
+use super::instances::InstanceTable;
 use super::probe_deadlines::{ProbeDeadlines, validity};
 use super::schedule::Schedule;
-use crate::track::{Outcome, Quorum, RunResult, SavedCheck, ScriptAction, ScriptMonitor, ScriptState};
+use crate::track::{
+    MIN_TERM, Outcome, Quorum, RunResult, SavedCheck, ScriptAction, ScriptMonitor, ScriptState,
+};
 use crate::vrrp::{Fault, Slot};
 
 /// One instance's reference to a tracked object.
@@ -51,6 +54,8 @@ pub(super) struct Tracking {
     omitted_checks: Vec<(Instant, OmittedScript)>,
     check_queue: CheckQueue,
     probe_deadlines: ProbeDeadlines,
+    /// The checks whose rank timeouts do not lower yet, each with the end of that time.
+    kept_ranks: BTreeSet<(Instant, ScriptId)>,
     next_script: u32,
     /// The track scripts that have just succeeded for the first time, and whose earlier failures were ignored.
     first_successes: Vec<Test>,
@@ -205,7 +210,8 @@ impl Tracking {
 
     pub(super) fn deadline(&self) -> Option<Instant> {
         let quorum = self.quorum_timers.deadline();
-        Instant::earliest(&[quorum, self.check_queue.deadline(), self.probe_deadlines.deadline()])
+        let kept_rank = self.kept_ranks.first().map(|(until, _)| *until);
+        Instant::earliest(&[quorum, kept_rank, self.check_queue.deadline(), self.probe_deadlines.deadline()])
     }
 
     /// Treats an instance's track scripts as healthy until they have run again. Used for an instance that was MASTER
@@ -315,20 +321,54 @@ impl Tracking {
         &mut self,
         now: Instant,
         results: Vec<(ScriptId, RunResult)>,
+        instances: &InstanceTable,
         out: &mut Vec<Action>,
     ) -> BTreeSet<Slot> {
         let mut affected = BTreeSet::new();
         for (id, result) in results {
             if self.probe_deadlines.record_result(now, id, result.at) {
+                if result.is_late() {
+                    self.keep_rank_of_new_master(now, id, instances);
+                }
                 affected.extend(self.update_probed(id, out, |check| check.handle_probe_result(result)));
             }
         }
         affected
     }
 
-    /// Fails the checks whose probes have had no result in time.
+    /// Keeps a timeout from lowering the rank of a master that has just taken over from a node that was slow. An overload
+    /// would otherwise move the VIPs as fast as the probes can detect it.
+    fn keep_rank_of_new_master(&mut self, now: Instant, id: ScriptId, instances: &InstanceTable) {
+        let Some(&index) = self.check_indexes.get(&id) else { return };
+        let check = &mut self.checks[index].1;
+        if check.rank().is_none() {
+            return;
+        }
+
+        for term in self.trackers.by_check[index].iter().filter_map(|slot| instances[*slot].election().term())
+        {
+            let predecessor = term.preempted.map(|peer| Rank::of_priority(peer.priority));
+            let until = term.since + MIN_TERM;
+            if matches!(predecessor, Some(Rank::Slow | Rank::Recovering)) && now < until {
+                check.keep_rank(until);
+                self.kept_ranks.insert((until, id));
+                return;
+            }
+        }
+    }
+
+    /// Fails the checks whose probes have had no result in time, and lowers the ranks that were kept until now.
     pub(super) fn expire_probes(&mut self, now: Instant, out: &mut Vec<Action>) -> BTreeSet<Slot> {
         let mut affected = BTreeSet::new();
+        while let Some(&(until, id)) = self.kept_ranks.first()
+            && until <= now
+        {
+            self.kept_ranks.pop_first();
+            affected.extend(self.update_probed(id, out, |check| {
+                check.expire_kept_rank(now);
+                true
+            }));
+        }
         while let Some(id) = self.probe_deadlines.take_expired(now) {
             let fail = |check: &mut ScriptMonitor| check.handle_not_run(now, validity(check.settings()));
             affected.extend(self.update_probed(id, out, fail));

@@ -179,7 +179,7 @@ impl Code {
                 "master_unreachable",
                 Warning,
                 "MASTER does not answer polls",
-                "Run `vrrpd status` on the MASTER, and check its firewall and its `metrics` line. The firewall may be \
+                "Run `vrrpd status` on the MASTER, and check its firewall and its `nodes` line. The firewall may be \
                  dropping clients too. If the MASTER now runs keepalived, remove it from the `nodes` line.",
             ),
             Self::InterfaceDown => (
@@ -333,7 +333,7 @@ impl Code {
             Self::SwitchoverHold => (
                 "switchover_hold",
                 Warning,
-                "Preemption suspended after a switchover",
+                "Held after a switchover, or unserving",
                 "Run `vrrpd switchover --back NAME` to end the hold.",
             ),
             Self::MoveFailed => (
@@ -346,9 +346,9 @@ impl Code {
             Self::FailoverSuspended => (
                 "failover_suspended",
                 Warning,
-                "Automatic switchover suspended",
-                "Find out with `vrrpd why` on each node why the client probe has failed. Until this warning ends, only \
-                 `vrrpd switchover` moves the VIP away from a node that does not answer the probe.",
+                "Trial moves postponed",
+                "Find out with `vrrpd why` on each node why the client probe has failed. The warning ends when the probe has \
+                 passed for a minute.",
             ),
             Self::EtcdUnavailable => (
                 "etcd_unavailable",

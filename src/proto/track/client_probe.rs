@@ -8,9 +8,14 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{ClientProbeTiming, ProbeEndpoint};
 use vrrpd_model::units::{IfName, Instant};
 
-use super::client_run::{ClientFailure, ClientRun};
+use super::client_run::{ClientFailure, ClientRun, FailureKind};
+use super::own_test::OwnTestStatus;
 
-/// A master that is heard this soon after a restart of the VRRP process is taken for the one from before.
+/// How long failures are ignored after a start or a pause of a probe with `failover`, on which an outage may wait. The
+/// master's own test and its clients show whether only the observer's network is not ready.
+const FAILOVER_STARTUP_TIME: Duration = Duration::from_secs(3);
+/// A master that is heard this soon after a restart of the VRRP process, or after an election that it has won again, is
+/// taken for the one from before.
 const RESUME_TIME: Duration = Duration::from_secs(5);
 /// How long the first election may take if the nodes start together. One of them is often MASTER for a moment.
 const FIRST_ELECTION_TIME: Duration = Duration::from_secs(2);
@@ -42,6 +47,8 @@ pub enum PauseReason {
     NewVip(IpAddr),
     /// This VIP belongs to an instance that can have another master.
     ForeignVip(IpAddr),
+    /// The master responds with a redirect that the probe does not follow. The text names the URL to probe instead.
+    Redirect(String),
 }
 
 impl PauseReason {
@@ -65,6 +72,7 @@ impl fmt::Display for PauseReason {
             }
             Self::NewVip(address) => write!(f, "the master does not have {address} yet"),
             Self::ForeignVip(address) => write!(f, "{address} is the VIP of another instance"),
+            Self::Redirect(text) => f.write_str(text),
         }
     }
 }
@@ -105,6 +113,10 @@ pub struct ClientProbeStatus {
     pub last_outage: Option<ProbeOutage>,
     /// Whether the probe has run without a pause since the current master replaced another one.
     pub follows_move: bool,
+    /// `None` if no line can be sent to this node's own address.
+    pub own_test: Option<OwnTestStatus>,
+    /// Whether this node answers most other hosts at the addresses at which another node's probe fails.
+    pub answers_clients: bool,
 }
 
 /// A time in which a client probe was failing, and which has ended.
@@ -126,6 +138,7 @@ pub struct ClientProbeMonitor {
     timing: ClientProbeTiming,
     /// Whether a notify script, a FIFO or a service acts when the instance becomes MASTER.
     acts_on_master: bool,
+    has_failover: bool,
     state: ClientProbeState,
     since: Instant,
     /// `None` while the probe does not run.
@@ -191,6 +204,7 @@ impl ClientProbeMonitor {
         Self {
             timing,
             acts_on_master: false,
+            has_failover: false,
             state: ClientProbeState::Pending(None),
             since: now,
             observation: None,
@@ -204,6 +218,10 @@ impl ClientProbeMonitor {
     /// Sets whether a notify script, a FIFO or a service acts on a change of master, which then has a startup time.
     pub fn set_acts_on_master(&mut self, acts_on_master: bool) {
         self.acts_on_master = acts_on_master;
+    }
+
+    pub fn set_failover(&mut self, has_failover: bool) {
+        self.has_failover = has_failover;
     }
 
     /// Discards the runs so far, because a reload has changed the probe.
@@ -229,6 +247,10 @@ impl ClientProbeMonitor {
         if reason == PauseReason::HoldsVip {
             self.record_holder(now, Holder::ThisNode);
             self.resumes_until = None;
+        }
+        let has_counted = self.observation.as_ref().is_some_and(|observation| observation.counts_from <= now);
+        if reason == PauseReason::NoAdverts && has_counted {
+            self.resume(now);
         }
         self.enter(now, ClientProbeState::Paused(reason));
         self.observation = None;
@@ -263,17 +285,29 @@ impl ClientProbeMonitor {
         let follows_move = self.is_move_to(now, master);
         self.record_holder(now, Holder::Other(master));
         let is_resumed = self.resumes_until.take().is_some_and(|until| now <= until);
-        let has_startup_time = if follows_move { self.acts_on_master } else { !is_resumed };
+        let startup_time = self.startup_time(follows_move, is_resumed);
         self.observation = Some(Observation {
             master,
             follows_move,
-            counts_from: if has_startup_time { now + Self::STARTUP_TIME } else { now },
+            counts_from: now + startup_time,
             last_result: now,
             newest_run: now,
             answered_run: None,
             first_failed_run: None,
             streak: None,
         });
+    }
+
+    fn startup_time(&self, follows_move: bool, is_resumed: bool) -> Duration {
+        if follows_move && self.acts_on_master {
+            Self::STARTUP_TIME
+        } else if follows_move || is_resumed {
+            Duration::ZERO
+        } else if self.has_failover {
+            FAILOVER_STARTUP_TIME
+        } else {
+            Self::STARTUP_TIME
+        }
     }
 
     /// Whether `master` replaces another node that was established as MASTER.
@@ -291,6 +325,15 @@ impl ClientProbeMonitor {
 
     /// Records the result of a run, while the probe can still run against `master`.
     pub fn record(&mut self, now: Instant, master: HeardMaster, run: &ClientRun) {
+        if let Some(failure) = run.failure.as_ref().filter(|failure| failure.kind == FailureKind::Redirect) {
+            return self.record_inconclusive(
+                now,
+                master,
+                run,
+                PauseReason::Redirect(failure.text.to_string()),
+            );
+        }
+
         let timing = self.timing;
         let Some(observation) = self.accept(now, master, run) else { return };
         let state = match run.failure.clone() {
@@ -320,19 +363,18 @@ impl ClientProbeMonitor {
         }
     }
 
-    /// Records a run whose packets for `destination` this host has translated, so that its result shows nothing. The
-    /// runs continue, because only they show when the translation ends.
-    pub fn record_translated(
+    /// Records a run whose result shows nothing, for `reason`. The runs continue, because only they show when that ends.
+    pub fn record_inconclusive(
         &mut self,
         now: Instant,
         master: HeardMaster,
         run: &ClientRun,
-        destination: IpAddr,
+        reason: PauseReason,
     ) {
         if let Some(observation) = self.accept(now, master, run) {
             observation.answered_run = None;
             observation.streak = None;
-            self.enter(now, ClientProbeState::Paused(PauseReason::Translated(destination)));
+            self.enter(now, ClientProbeState::Paused(reason));
         }
     }
 
@@ -382,7 +424,16 @@ impl ClientProbeMonitor {
 
         let since = if state == self.state { self.since } else { now };
         let last_outage = self.last_outage_in(now, &state);
-        ClientProbeStatus { state, since, answered_run, skipped: Vec::new(), last_outage, follows_move }
+        ClientProbeStatus {
+            state,
+            since,
+            answered_run,
+            skipped: Vec::new(),
+            last_outage,
+            follows_move,
+            own_test: None,
+            answers_clients: false,
+        }
     }
 
     fn waits_for_master(&self) -> bool {
@@ -483,7 +534,7 @@ mod tests {
     }
 
     fn run_at(seconds: u64, is_success: bool) -> ClientRun {
-        let failure = ClientFailure { kind: FailureKind::Refused, text: "refused".into() };
+        let failure = ClientFailure { kind: FailureKind::Refused, text: "refused".into(), paths: Vec::new() };
         ClientRun { began: at(seconds), failure: (!is_success).then_some(failure), flows: Vec::new() }
     }
 
@@ -527,7 +578,12 @@ mod tests {
                 monitor.observe(at(start), master);
             }
             if run == 't' {
-                monitor.record_translated(end, master, &run_at(start, true), master.address);
+                monitor.record_inconclusive(
+                    end,
+                    master,
+                    &run_at(start, true),
+                    PauseReason::Translated(master.address),
+                );
             } else if !"ph.".contains(run) {
                 monitor.record(end, master, &run_at(start, "+M".contains(run)));
             }

@@ -1,6 +1,6 @@
 //! What one run of a client probe has done, beyond succeeding or failing.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Redacted;
@@ -21,6 +21,15 @@ pub struct ClientFailure {
     pub kind: FailureKind,
     /// The probe and its error, as one bounded and escaped line.
     pub text: Redacted,
+    /// The path of each line that has failed, except `ping`. At most [`Flow::MAX_PER_RUN`].
+    pub paths: Vec<ProbePath>,
+}
+
+/// The addresses of a probe's request. The field names are part of the nodes' reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbePath {
+    pub source: IpAddr,
+    pub destination: SocketAddr,
 }
 
 /// How far a failed probe has got, which decides the remedy. The names are part of the nodes' reports.
@@ -41,10 +50,19 @@ pub enum FailureKind {
     SilentDns,
     /// A DNS server has replied from another address than the queried one.
     WrongSource,
+    /// The server has responded with a redirect that a client probe does not follow, so the result is unknown.
+    Redirect,
     /// The observer runs another version, which reports no kind or an unknown one.
     #[default]
     #[serde(other)]
     Unknown,
+}
+
+impl FailureKind {
+    /// Whether the probe has failed because its time ran out.
+    pub fn is_timeout(self) -> bool {
+        matches!(self, Self::Silent | Self::SilentDns | Self::Slow)
+    }
 }
 
 /// The packets of one probe, as connection tracking identifies them.

@@ -23,6 +23,14 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProbeKey(pub u64);
 
+impl ProbeKey {
+    /// Returns the key for the own test of the client probe with this key.
+    #[must_use]
+    pub fn of_own_test(self) -> Self {
+        Self(!self.0)
+    }
+}
+
 /// One run of a check's probes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeRun {

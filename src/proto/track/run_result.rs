@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::text::Redacted;
 use vrrpd_model::units::Instant;
 
+use super::FailureKind;
+
 /// How one run of a script ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -63,6 +65,8 @@ pub enum RunEnd {
     ProbeRefused,
     /// The checker process has not reported a result of the probes in time.
     NotRun,
+    /// Like [`Self::ProbeFailed`], for a probe that got no answer in time.
+    ProbeTimedOut,
 }
 
 impl RunResult {
@@ -72,9 +76,19 @@ impl RunResult {
         Self { at, end, output: failure }
     }
 
-    /// Creates the result of a check of which a probe was refused.
-    pub fn of_refusal(at: Instant, cause: Redacted) -> Self {
-        Self { at, end: RunEnd::ProbeRefused, output: Some(cause) }
+    /// Creates the result of a check of which a probe has failed in the way `kind`.
+    pub fn of_failure(at: Instant, kind: FailureKind, cause: Redacted) -> Self {
+        let end = match kind {
+            FailureKind::Refused => RunEnd::ProbeRefused,
+            _ if kind.is_timeout() => RunEnd::ProbeTimedOut,
+            _ => RunEnd::ProbeFailed,
+        };
+        Self { at, end, output: Some(cause) }
+    }
+
+    /// Whether the service may only be slow, because no answer or no result has arrived in time.
+    pub fn is_late(&self) -> bool {
+        matches!(self.end, RunEnd::ProbeTimedOut | RunEnd::NotRun)
     }
 
     pub fn is_success(&self) -> bool {
@@ -89,7 +103,9 @@ impl RunResult {
     /// Returns how the run ended, and the output that adds to that. The cause of a failed probe is complete by itself.
     pub fn parts(&self) -> (Redacted, Option<&Redacted>) {
         match (self.end, &self.output) {
-            (RunEnd::ProbeFailed | RunEnd::ProbeRefused, Some(cause)) => (cause.clone(), None),
+            (RunEnd::ProbeFailed | RunEnd::ProbeRefused | RunEnd::ProbeTimedOut, Some(cause)) => {
+                (cause.clone(), None)
+            }
             (end, output) => (end.to_string().into(), output.as_ref()),
         }
     }
@@ -121,7 +137,7 @@ impl fmt::Display for RunEnd {
             Self::TimedOut(timeout) => write!(f, "timed out after {} s", timeout.as_secs_f64()),
             Self::NotStarted => f.write_str("could not be started"),
             Self::ProbesPassed => f.write_str("succeeded"),
-            Self::ProbeFailed | Self::ProbeRefused => f.write_str("failed"),
+            Self::ProbeFailed | Self::ProbeRefused | Self::ProbeTimedOut => f.write_str("failed"),
             Self::NotRun => f.write_str("not run"),
         }
     }

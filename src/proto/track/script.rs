@@ -6,8 +6,9 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::text::Redacted;
-use vrrpd_model::units::{Instant, Weight};
+use vrrpd_model::units::{Instant, Rank, Weight};
 
+use super::ranking::Ranking;
 use super::{Outcome, RunEnd, RunResult};
 
 /// Time from `SIGTERM` to `SIGKILL` for a track script, and from the first `SIGKILL` to the second.
@@ -88,6 +89,8 @@ pub struct ScriptMonitor {
     /// Whether the state comes from results that a previous VRRP process received.
     is_resumed: bool,
     has_ever_passed: bool,
+    /// Set if the check runs the `probe` lines of an instance.
+    ranking: Option<Ranking>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -110,6 +113,7 @@ impl ScriptMonitor {
             (false, false) => ScriptState::Unknown,
         };
         Self {
+            ranking: settings.ranked_instance().map(|_| Ranking::default()),
             settings,
             next_run: now,
             run: None,
@@ -184,6 +188,30 @@ impl ScriptMonitor {
         self.since = saved.since;
         self.is_resumed = true;
         self.has_ever_passed |= saved.is_up;
+        if let Some(ranking) = &mut self.ranking {
+            ranking.reset(saved.is_up);
+        }
+    }
+
+    /// Returns the rank that the check gives the node, if it runs the `probe` lines of an instance.
+    pub fn rank(&self) -> Option<Rank> {
+        self.ranking.map(Ranking::rank)
+    }
+
+    /// Keeps timeouts from lowering the rank `until` that time.
+    pub fn keep_rank(&mut self, until: Instant) {
+        if let Some(ranking) = &mut self.ranking {
+            ranking.keep(until);
+        }
+    }
+
+    /// Ends the effect of [`Self::keep_rank`] if its time has passed.
+    pub fn expire_kept_rank(&mut self, now: Instant) {
+        if let Some(ranking) = &mut self.ranking
+            && ranking.deadline().is_some_and(|until| until <= now)
+        {
+            ranking.stop_keeping();
+        }
     }
 
     /// Processes a result of the probes, unless it is a repetition. Returns whether the check's state changed.
@@ -405,9 +433,25 @@ impl ScriptMonitor {
         self.has_probes() && has_only_failed && now.since(self.since) < STARTUP_RACE_TIME
     }
 
-    /// Applies the result of a run. The first result sets the state at once; later changes need `rise` or
-    /// `fall` consecutive results.
+    /// Applies the result of a run. Returns whether the state or the rank has changed.
     fn record_result(&mut self, result: RunResult) -> bool {
+        let Some(mut ranking) = self.ranking else { return self.count_result(result) };
+        let before = ranking.rank();
+        if result.is_success() && self.is_in_startup_race(result.at) {
+            ranking.reset(true);
+        }
+
+        let has_changed = self.count_result(result.clone());
+        ranking.record(&result, self.state == ScriptState::Up);
+        self.ranking = Some(ranking);
+        if ranking.rank() != before {
+            info!("VRRP_Script({}) ranks this node as {}", self.settings.name, ranking.rank());
+        }
+        has_changed || ranking.rank() != before
+    }
+
+    /// The first result sets the state at once; later changes need `rise` or `fall` consecutive results.
+    fn count_result(&mut self, result: RunResult) -> bool {
         let success = result.is_success();
         let skips_rise = self.is_in_startup_race(result.at);
         self.has_ever_passed |= success;
@@ -465,9 +509,11 @@ fn logged_reason(result: &RunResult) -> String {
     match result.end {
         RunEnd::TimedOut(_) => "timed_out".to_owned(),
         RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => result.end.to_string(),
-        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::ProbeRefused | RunEnd::NotRun => {
-            result.parts().0.reveal().to_owned()
-        }
+        RunEnd::ProbesPassed
+        | RunEnd::ProbeFailed
+        | RunEnd::ProbeRefused
+        | RunEnd::ProbeTimedOut
+        | RunEnd::NotRun => result.parts().0.reveal().to_owned(),
     }
 }
 

@@ -5,7 +5,16 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
+use super::state::Peer;
 use super::timing::{lead, next_period};
+
+/// The time in which a master has been advertising without a stall or a handover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Term {
+    pub since: Instant,
+    /// The master that it has preempted at the beginning.
+    pub preempted: Option<Peer>,
+}
 
 /// The Adver_Timer of RFC 9568, with a rate limit for answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,11 +30,11 @@ pub(super) struct AdvertTimer {
     /// Until when neither a periodic advert nor an answer is sent. An advert is overdue meanwhile.
     postponed_until: Option<Instant>,
     /// The master that the instance has preempted at `since`.
-    preempted: Option<IpAddr>,
+    preempted: Option<Peer>,
 }
 
 impl AdvertTimer {
-    pub(super) fn start(last_advert: Instant, interval: Duration, preempted: Option<IpAddr>) -> Self {
+    pub(super) fn start(last_advert: Instant, interval: Duration, preempted: Option<Peer>) -> Self {
         Self {
             since: last_advert,
             last_advert,
@@ -36,13 +45,13 @@ impl AdvertTimer {
         }
     }
 
-    /// Whether the instance has preempted `address` less than `time` ago.
-    pub(super) fn has_just_preempted(&self, now: Instant, address: IpAddr, time: Duration) -> bool {
-        self.preempted == Some(address) && now < self.since + time
+    pub(super) fn term(&self) -> Term {
+        Term { since: self.since, preempted: self.preempted }
     }
 
-    pub(super) fn since(&self) -> Instant {
-        self.since
+    /// Whether the instance has preempted `address` less than `time` ago.
+    pub(super) fn has_just_preempted(&self, now: Instant, address: IpAddr, time: Duration) -> bool {
+        self.preempted.is_some_and(|peer| peer.address == address) && now < self.since + time
     }
 
     pub(super) fn last_advert(&self) -> Instant {

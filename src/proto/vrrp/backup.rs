@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tracing::info;
 use vrrpd_model::config::{Preemption, VrrpInstance};
-use vrrpd_model::units::{Instant, Priority};
+use vrrpd_model::units::{Instant, Priority, Rank};
 
 use super::advert_watch::{AdvertStatus, AdvertWatch, WatchRules};
 use super::backup_timer::BackupTimer;
@@ -89,6 +89,10 @@ impl<'a> Backup<'a> {
         }
         if self.accepts_master(sender.priority) {
             return Response::Follow;
+        }
+        // `preempt_delay` postpones a failback, and must not prolong an outage.
+        if self.settings.is_ranked && Rank::of_priority(sender.priority).is_failing() {
+            return Response::Preempt;
         }
         match self.timer.and_then(|timer| timer.preemption_delayed_until(now, self.settings.preemption)) {
             Some(until) => Response::FollowUntil(until),

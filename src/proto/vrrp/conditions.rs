@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::units::{IfIndex, IfName, Priority};
+use vrrpd_model::units::{IfIndex, IfName, Priority, Rank};
 
 use super::{AdminState, Announcement, InterfaceAddress, Peer, Routing};
 
@@ -32,6 +32,8 @@ pub struct InstanceConditions {
     pub waiting: bool,
     /// The effective priority: the configured one plus the weights of all tracked objects.
     pub priority: Priority,
+    /// Any rank but the best replaces the priority.
+    pub rank: Rank,
     /// The administrative state that an operator has set.
     pub admin_state: AdminState,
     /// The interface over which a failing master can still send priority 0; `None` if there is none.
@@ -56,6 +58,7 @@ impl InstanceConditions {
             awaited_master: None,
             waiting: false,
             priority,
+            rank: Rank::Healthy,
             admin_state: AdminState::Ordinary,
             release_path: None,
         }

@@ -9,7 +9,7 @@ use tracing::{debug, info, warn};
 use vrrpd_model::config::{InitialState, Preemption, Transport, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Priority, WirePriority};
 
-use super::advert_timer::AdvertTimer;
+use super::advert_timer::{AdvertTimer, Term};
 use super::advert_watch::{AdvertStatus, AdvertWatch, WatchRules};
 use super::backup::{Backup, Response};
 use super::backup_timer::BackupTimer;
@@ -359,7 +359,7 @@ impl Election {
 
 /// Active, which keepalived and RFC 5798 call Master (§6.4.3).
 impl Election {
-    fn enter_master_phase(&mut self, last_advert: Instant, preempted: Option<IpAddr>) {
+    fn enter_master_phase(&mut self, last_advert: Instant, preempted: Option<Peer>) {
         self.master.record_takeover();
         self.left = None;
         if self.conditions.admin_state == AdminState::Hold {
@@ -1071,9 +1071,9 @@ impl Election {
         self.is_stalled(now) || self.is_handing_over()
     }
 
-    /// Returns since when a master has been advertising without a stall or a handover.
-    pub fn advertising_since(&self) -> Option<Instant> {
-        self.phase.advert_timer().map(AdvertTimer::since)
+    /// Returns `None` unless the instance is MASTER, and is not handing its VIPs over.
+    pub fn term(&self) -> Option<Term> {
+        self.phase.advert_timer().map(AdvertTimer::term)
     }
 
     /// Restores the master down timer of a backup that is in its skew time, but no longer outranks the master that has

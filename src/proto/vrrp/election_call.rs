@@ -73,9 +73,9 @@ impl ElectionCalls {
     /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt, and whose
     /// notify scripts have had time to finish.
     pub fn may_call(&self, election: &Election, now: Instant) -> bool {
-        let Some(since) = election.advertising_since() else { return false };
+        let Some(term) = election.term() else { return false };
         let settings = election.settings();
-        let is_in_grace_time = self.has_scripts && now < since + SCRIPT_GRACE_TIME;
+        let is_in_grace_time = self.has_scripts && now < term.since + SCRIPT_GRACE_TIME;
         settings.fast_handover
             && settings.preemption != Preemption::Never
             && !election.is_stalled(now)

@@ -335,7 +335,7 @@ impl Instance {
             ..
         } = self;
         let was_handing_over = election.is_handing_over();
-        let advertising_since = election.advertising_since();
+        let term = election.term();
         let notified = notifier.notified_state();
 
         let result = act(
@@ -350,7 +350,7 @@ impl Instance {
         if was_handing_over && !election.is_handing_over() {
             out.push(Action::StopDroppingRefusals);
         }
-        if election.advertising_since() != advertising_since {
+        if election.term() != term {
             calls.cancel();
         }
         result

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use vrrpd_model::config::VrrpInstance;
-use vrrpd_model::units::{Priority, WirePriority};
+use vrrpd_model::units::{Priority, Rank, WirePriority};
 
 use crate::packet::ReceivedAdvert;
 
@@ -85,6 +85,12 @@ impl DegradedPriorities {
     pub fn new(configured: Priority, floor: Priority, weights: u8) -> Self {
         let is_ambiguous = floor != configured || weights == 0;
         Self { floor: floor.get(), weights, highest: floor.get() - u8::from(is_ambiguous) }
+    }
+
+    /// Creates the range of the ranks in which a node does not serve clients.
+    pub fn of_ranks() -> Self {
+        let slow = Rank::Slow.priority().map_or(0, Priority::get);
+        Self { floor: slow, weights: slow, highest: slow }
     }
 
     /// Whether no priority counts as degraded, because there are no weighted checks.

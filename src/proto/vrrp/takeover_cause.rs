@@ -8,6 +8,7 @@ use vrrpd_model::units::Instant;
 use super::backup_timer::BackupTimer;
 use super::known_master::KnownMaster;
 use super::predecessor::Predecessor;
+use super::state::Peer;
 use super::switchover_role::SwitchoverRole;
 use super::transition::TakeoverKind;
 use super::wait::{Wait, WaitTimes};
@@ -57,12 +58,7 @@ impl TakeoverCause {
 
     /// Returns `None` if no router has advertised since this node was MASTER.
     pub(super) fn predecessor(&self) -> Option<Predecessor> {
-        let preempted = if self.is_reclaiming {
-            self.master.current()
-        } else {
-            self.timer.advertising_lower_master(self.now)
-        };
-        if let Some(peer) = preempted {
+        if let Some(peer) = self.preempted() {
             Some(Predecessor::Preempted(peer.address))
         } else if let Some(address) = self.timer.released_by() {
             Some(Predecessor::Resigned(address))
@@ -71,9 +67,9 @@ impl TakeoverCause {
         }
     }
 
-    /// Returns the address of a predecessor that is still advertising.
-    pub(super) fn preempted(&self) -> Option<IpAddr> {
-        if let Predecessor::Preempted(address) = self.predecessor()? { Some(address) } else { None }
+    /// Returns a predecessor that is still advertising.
+    pub(super) fn preempted(&self) -> Option<Peer> {
+        if self.is_reclaiming { self.master.current() } else { self.timer.advertising_lower_master(self.now) }
     }
 
     fn master_address(&self) -> Option<IpAddr> {

@@ -136,6 +136,8 @@ pub struct Host {
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the track scripts that fail.
     pub(super) failing: BTreeSet<String>,
+    /// Whether a failing probe times out.
+    pub(super) probes_time_out: bool,
     /// The checks with probes whose next result is scheduled, each with the number of its VRRP process.
     pub(super) probes: BTreeSet<(u32, ScriptId)>,
     /// Values of tracked files, by path.

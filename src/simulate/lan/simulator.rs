@@ -14,7 +14,7 @@ use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{self, Arrival, SessionAction, SessionUpdate, Sessions};
 use vrrpd_proto::drain::{AdvertSender, DrainEvent};
 use vrrpd_proto::engine::{Action, Engine, Event, Listen};
-use vrrpd_proto::track::{Outcome, RunResult};
+use vrrpd_proto::track::{FailureKind, Outcome, RunResult};
 
 use super::bfd::{BfdPacket, BfdPeers, pair_sessions, scope_of};
 use super::clients::Clients;
@@ -399,8 +399,13 @@ impl<W: Observer> Lan<W> {
                 let event = if script.probes().is_empty() {
                     Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed)), None)
                 } else {
-                    let failure = (!passed).then(|| "a probe failed".into());
-                    let result = RunResult::of_probes(self.now - self.hosts[host].clock_lag, failure);
+                    let node = &self.hosts[host];
+                    let at = self.now - node.clock_lag;
+                    let result = if !passed && node.probes_time_out {
+                        RunResult::of_failure(at, FailureKind::Silent, "a probe timed out".into())
+                    } else {
+                        RunResult::of_probes(at, (!passed).then(|| "a probe failed".into()))
+                    };
                     Event::Probed(vec![(id, result)])
                 };
                 self.dispatch(host, cause, event);

@@ -39,7 +39,7 @@ pub use genhash::genhash;
 pub use http::{parse_http_response, pattern_error};
 pub use needs::CheckNeeds;
 pub use probe::{ProbeContext, begin_connection, run_probe};
-pub use probe_set::{Closing, PortBudget, ProbeFailure, ProbeSet, ProbeTls};
+pub use probe_set::{Closing, PortBudget, ProbeFailure, ProbeSet, ProbeTls, TestAddresses};
 pub use tcp::connection_outcome;
 pub use tls::{TlsError, TlsFiles};
 pub use tls_source::{TlsFileRequests, TlsFileSource};

@@ -6,6 +6,7 @@
 mod address;
 mod bfd_socket;
 pub(crate) mod bpf;
+mod client_tap;
 mod clock;
 mod connections;
 pub mod conntrack;
@@ -44,6 +45,7 @@ pub(crate) mod vrrp_socket;
 
 pub use address::{AddressError, Addresses, OwnRemovals};
 pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver, bfd_capabilities};
+pub use client_tap::ClientTap;
 pub use clock::{now, time_asleep, unix_time};
 pub use connections::Connections;
 pub use file_watch::{FileUpdate, FileWatch, write_initial_contents};

@@ -271,7 +271,7 @@ pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
             let argv = vec![SHELL.to_owned(), "-c".to_owned(), format!("<{path}")];
             Some(Cow::Owned(Command { argv, account: None }))
         }
-        Test::Readable(_) | Test::Probes(_) => None,
+        Test::Readable(_) | Test::Probes(_) | Test::Ranking(_) => None,
     }
 }
 

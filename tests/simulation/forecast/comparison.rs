@@ -84,7 +84,9 @@ impl<'a> Comparison<'a> {
                 Some(Disagreement::RefusedButHarmless)
             }
             SwitchoverAnswer::Refused(_) | SwitchoverAnswer::Unhealthy(_) => None,
-            SwitchoverAnswer::UnknownNode(_) | SwitchoverAnswer::Progress { .. } => {
+            SwitchoverAnswer::FailsOwnTest(_)
+            | SwitchoverAnswer::UnknownNode(_)
+            | SwitchoverAnswer::Progress { .. } => {
                 panic!("unexpected answer: {self:?}")
             }
             _ if is_harmful => Some(Disagreement::AllowedButHarmful),

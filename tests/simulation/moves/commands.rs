@@ -9,9 +9,8 @@ use vrrpd_proto::vrrp::AdminState;
 use super::harness::{FIRST, Layout, SECOND, for_adjusted_layouts, for_layouts};
 use crate::vrrp::harness::conf::secs;
 
-/// A command's move is undone only if the old master outranks the new one, and no notify script has acted.
+/// A command's move is undone only if no notify script has acted.
 fn allow_undo(layout: &mut Layout) {
-    layout.make_first_preempt();
     layout.has_scripts = false;
 }
 
@@ -107,7 +106,7 @@ fn notify_drain_runs_once_the_new_master_answers_the_client_probe() {
 #[test]
 fn a_repeated_command_waits_for_the_first() {
     for_adjusted_layouts(33_000, 1, allow_undo, |cluster| {
-        cluster.site.broken.insert(SECOND);
+        cluster.site.broken.extend(1..cluster.layout().nodes);
         let first = cluster.command(FIRST, MoveKind::MaintenanceOn);
         cluster.wait_for_holder(secs(10), SECOND);
         cluster.run_up_to(secs(3));
@@ -117,5 +116,23 @@ fn a_repeated_command_waits_for_the_first() {
         assert!(!cluster.has_outcome(repeated));
 
         assert!(!cluster.outcome(repeated).is_success());
+    });
+}
+
+#[test]
+fn maintenance_does_not_end_on_a_node_that_fails_its_own_test() {
+    let adjust = |layout: &mut Layout| {
+        layout.has_own_tests = true;
+        layout.has_scripts = false;
+    };
+    for_adjusted_layouts(37_000, 2, adjust, |cluster| {
+        let id = cluster.command(FIRST, MoveKind::MaintenanceOn);
+        assert!(cluster.outcome(id).is_success());
+
+        cluster.site.failing.insert(FIRST);
+        let id = cluster.command(FIRST, MoveKind::MaintenanceOff);
+        assert!(format!("{:?}", cluster.outcome(id)).contains("this node fails its own test"));
+        assert_eq!(cluster.admin_state(FIRST), AdminState::Maintenance);
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
     });
 }

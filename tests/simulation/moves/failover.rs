@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_control::moves::MoveKind;
+use vrrpd_model::units::Rank;
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::AdminState;
 
@@ -27,6 +28,17 @@ fn wait_for_round_trip(cluster: &mut Cluster) {
 
 fn break_all_nodes(cluster: &mut Cluster) {
     cluster.site.broken.extend(0..cluster.layout().nodes);
+}
+
+/// With a script that acts on a change of master, a backup's own test is unknown at first.
+fn with_own_tests(layout: &mut Layout) {
+    layout.has_own_tests = true;
+    layout.has_scripts = false;
+}
+
+fn pair(layout: &mut Layout) {
+    layout.nodes = 2;
+    layout.has_scripts = false;
 }
 
 #[test]
@@ -76,112 +88,169 @@ fn a_node_that_preempts_with_a_broken_service_hands_back() {
 }
 
 #[test]
-fn a_shared_outage_costs_two_moves() {
-    for_layouts(3000, 3, |cluster| {
-        break_all_nodes(cluster);
-        wait_for_round_trip(cluster);
+fn a_failure_behind_all_nodes_moves_nothing_and_delays_no_later_move() {
+    for_adjusted_layouts(3000, 4, with_own_tests, |cluster| {
+        cluster.site.failing.extend(0..cluster.layout().nodes);
+        cluster.run_for(secs(8));
+        cluster.run_up_to(secs(20));
+        // The nodes notice the return of the backends at different times.
+        cluster.site.failing.retain(|node| *node == FIRST);
+        cluster.run_up_to(secs(2));
+        cluster.site.failing.clear();
+        cluster.run_for(secs(6));
+        assert_eq!(cluster.path(), [FIRST]);
 
-        cluster.run_for(secs(45));
-        assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
-        assert_eq!(cluster.admin_state(FIRST), AdminState::Ordinary);
-        assert!(cluster.warns(FIRST, Code::FailoverSuspended));
-    });
-}
-
-#[test]
-fn a_faulty_observer_costs_at_most_two_moves() {
-    for_layouts(4000, 2, |cluster| {
-        cluster.site.faulty_observers.insert(SECOND);
-        cluster.run_for(secs(40));
-
-        // The first node's own probe verifies the move. A third node shows that no move is needed.
-        let expected: &[usize] = if cluster.layout().nodes == 2 { &[FIRST, SECOND] } else { &[FIRST] };
-        assert_eq!(cluster.path(), expected);
-    });
-}
-
-#[test]
-fn an_observer_that_neither_probes_nor_serves_returns_the_vips() {
-    for_adjusted_layouts(
-        5000,
-        1,
-        |layout| layout.nodes = 2,
-        |cluster| {
-            cluster.site.faulty_observers.insert(SECOND);
-            cluster.site.broken.insert(SECOND);
-            wait_for_round_trip(cluster);
-
-            cluster.run_for(secs(45));
-            assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
-        },
-    );
-}
-
-#[test]
-fn no_node_tries_again_until_the_probe_has_passed_for_a_minute() {
-    for_layouts(6000, 1, |cluster| {
-        break_all_nodes(cluster);
-        wait_for_round_trip(cluster);
-
-        cluster.site.broken.clear();
-        cluster.run_for(secs(50));
-        cluster.site.broken.insert(FIRST);
-        cluster.run_for(secs(20));
-        assert_eq!(cluster.failovers(), [FIRST]);
-
-        cluster.site.broken.clear();
-        cluster.run_for(secs(65));
-        assert!(!cluster.warns(FIRST, Code::FailoverSuspended));
         cluster.site.broken.insert(FIRST);
         cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
     });
 }
 
 #[test]
-fn the_suspension_also_binds_the_next_master() {
-    for_adjusted_layouts(
-        7000,
-        1,
-        |layout| layout.without_word = &[],
-        |cluster| {
-            break_all_nodes(cluster);
-            wait_for_round_trip(cluster);
-            cluster.run_for(secs(6));
-
-            let id = cluster.command(FIRST, MoveKind::Switchover);
-            assert!(!cluster.outcome(id).is_success());
-            cluster.run_for(secs(20));
-            assert_eq!(cluster.holder(), SECOND);
-            assert_eq!(cluster.failovers(), [FIRST]);
-        },
-    );
+fn a_backup_that_is_repaired_first_takes_over() {
+    for_adjusted_layouts(3500, 3, with_own_tests, |cluster| {
+        cluster.site.failing.extend(0..cluster.layout().nodes);
+        cluster.run_for(secs(20));
+        cluster.site.failing.remove(&SECOND);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
+    });
 }
 
 #[test]
-fn a_node_starts_at_most_two_moves_in_15_minutes() {
-    let adjust = |layout: &mut Layout| {
-        layout.make_first_preempt();
-        layout.nodes = 2;
-        layout.without_word = &[SECOND];
-    };
-    for_adjusted_layouts(8000, 1, adjust, |cluster| {
-        for _ in 0..2 {
-            cluster.site.broken.insert(FIRST);
-            cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
-            cluster.run_for(secs(5));
-            cluster.site.broken.clear();
-            let id = cluster.command(FIRST, MoveKind::SwitchoverBack);
-            assert!(cluster.outcome(id).is_success());
-        }
+fn a_master_that_fails_its_own_test_does_not_judge_its_successor() {
+    for_adjusted_layouts(3700, 3, with_own_tests, |cluster| {
+        cluster.site.failing.insert(FIRST);
+        cluster.site.faulty_observers.insert(FIRST);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
+        cluster.run_for(secs(30));
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
+        assert_eq!(cluster.rank(SECOND), Rank::Healthy);
+    });
+}
 
-        cluster.interrupt(FIRST, Interruption::Upgrade);
-        cluster.run_for(secs(13 * 60));
+#[test]
+fn a_master_that_answers_other_hosts_keeps_the_vips() {
+    let adjust = |layout: &mut Layout| {
+        with_own_tests(layout);
+        layout.has_clients = true;
+    };
+    for_adjusted_layouts(4000, 3, adjust, |cluster| {
+        cluster.site.faulty_observers.insert(SECOND);
+        cluster.site.broken.insert(SECOND);
+        cluster.run_for(secs(40));
+        assert_eq!(cluster.path(), [FIRST]);
+    });
+}
+
+#[test]
+fn a_successor_that_answers_other_hosts_keeps_the_vips() {
+    let adjust = |layout: &mut Layout| {
+        with_own_tests(layout);
+        layout.has_clients = true;
+        layout.without_word = &[];
+    };
+    for_adjusted_layouts(4500, 3, adjust, |cluster| {
+        cluster.site.faulty_observers.insert(FIRST);
         cluster.site.broken.insert(FIRST);
         cluster.run_for(secs(40));
-        assert_eq!(cluster.failovers(), [FIRST, FIRST]);
-        assert!(cluster.warns(FIRST, Code::FailoverSuspended));
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
+    });
+}
 
-        cluster.wait_for_holder(secs(80), SECOND);
+#[test]
+fn failed_trials_follow_after_1_and_5_minutes_and_then_after_a_change() {
+    let adjust = |layout: &mut Layout| {
+        pair(layout);
+        layout.advert_int = secs(1);
+    };
+    for_adjusted_layouts(5000, 2, adjust, |cluster| {
+        break_all_nodes(cluster);
+        for (count, pause) in [(1, 60), (2, 300), (3, 400)] {
+            wait_for_round_trip(cluster);
+            if count == 1 {
+                cluster.run_for(secs(2));
+                cluster.interrupt(FIRST, Interruption::Upgrade);
+            }
+            cluster.run_for(secs(pause - 5));
+            assert_eq!((cluster.failovers().len(), cluster.holder()), (count, FIRST));
+            assert_eq!(cluster.rank(FIRST), Rank::Healthy);
+            assert!(cluster.warns(FIRST, Code::FailoverSuspended));
+        }
+
+        cluster.site.broken.clear();
+        cluster.run_for(secs(4));
+        cluster.site.broken.insert(FIRST);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
+    });
+}
+
+#[test]
+fn the_own_tests_still_move_the_vips_during_a_backoff() {
+    let adjust = |layout: &mut Layout| {
+        pair(layout);
+        with_own_tests(layout);
+    };
+    for_adjusted_layouts(6000, 2, adjust, |cluster| {
+        break_all_nodes(cluster);
+        wait_for_round_trip(cluster);
+        cluster.site.broken.clear();
+        cluster.site.failing.insert(FIRST);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
+    });
+}
+
+#[test]
+fn the_backoff_ends_when_the_probe_has_passed_for_a_minute() {
+    for_adjusted_layouts(6500, 1, pair, |cluster| {
+        break_all_nodes(cluster);
+        wait_for_round_trip(cluster);
+        cluster.site.broken.clear();
+        cluster.run_for(secs(65));
+        assert!(!cluster.warns(FIRST, Code::FailoverSuspended));
+    });
+}
+
+#[test]
+fn a_healthy_third_node_is_tried_without_a_backoff() {
+    let adjust = |layout: &mut Layout| {
+        layout.nodes = 3;
+        layout.has_scripts = false;
+        layout.without_word = &[];
+    };
+    for_adjusted_layouts(7000, 3, adjust, |cluster| {
+        cluster.site.broken.extend([FIRST, SECOND]);
+        wait_for_round_trip(cluster);
+        cluster.wait_for_holder(OUTAGE_LIMIT, 2);
+    });
+}
+
+#[test]
+fn a_probe_that_has_never_passed_starts_no_trial() {
+    let adjust = |layout: &mut Layout| {
+        pair(layout);
+        layout.make_first_preempt();
+        layout.has_own_tests = false;
+    };
+    for_adjusted_layouts(8000, 2, adjust, |cluster| {
+        break_all_nodes(cluster);
+        cluster.tolerate_gap(secs(10));
+        cluster.tolerate_overlap(secs(2));
+        cluster.interrupt(SECOND, Interruption::Restart);
+        cluster.interrupt(FIRST, Interruption::Restart);
+        cluster.run_for(secs(60));
+        assert!(cluster.failovers().is_empty());
+    });
+}
+
+#[test]
+fn a_restart_of_the_backup_delays_the_move_by_at_most_5_s() {
+    let adjust = |layout: &mut Layout| {
+        pair(layout);
+        layout.without_word = &[];
+    };
+    for_adjusted_layouts(8500, 3, adjust, |cluster| {
+        cluster.interrupt(SECOND, Interruption::Restart);
+        cluster.site.broken.insert(FIRST);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
     });
 }
 
@@ -249,16 +318,4 @@ fn a_master_without_the_word_keeps_the_vips() {
             assert_eq!(cluster.path(), [FIRST]);
         },
     );
-}
-
-#[test]
-fn the_drain_after_an_automatic_switchover_has_no_time_limit() {
-    let adjust = |layout: &mut Layout| layout.has_drain = true;
-    for_adjusted_layouts(36_000, 2, adjust, |cluster| {
-        cluster.connect_client();
-        cluster.site.broken.insert(FIRST);
-        cluster.wait_for_holder(secs(60), SECOND);
-        cluster.run_for(secs(60));
-        assert!(cluster.is_draining(FIRST));
-    });
 }

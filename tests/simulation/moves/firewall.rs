@@ -105,12 +105,17 @@ fn the_old_master_takes_over_when_no_node_reports_master() {
 
 #[test]
 fn the_vips_return_once_if_the_successor_is_no_better() {
-    for_layouts(24_000, 2, |cluster| {
-        cluster.site.broken.extend(1..cluster.layout().nodes);
-        drop_input_and_wait_for_move(cluster);
-        cluster.wait_for_holder(undo_limit(cluster.layout()), FIRST);
+    for_adjusted_layouts(
+        24_000,
+        2,
+        |layout| layout.nodes = 2,
+        |cluster| {
+            cluster.site.broken.extend(1..cluster.layout().nodes);
+            drop_input_and_wait_for_move(cluster);
+            cluster.wait_for_holder(undo_limit(cluster.layout()), FIRST);
 
-        cluster.run_for(secs(30));
-        assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
-    });
+            cluster.run_for(secs(30));
+            assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
+        },
+    );
 }

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use vrrpd_proto::health::Code;
+
 use super::failover::{OUTAGE_LIMIT, undo_limit};
 use super::firewall::{POLL_DELAY, takeover_limit};
-use super::harness::{Cluster, FIRST, Interruption, Ranking, SECOND, for_layouts};
+use super::harness::{Cluster, FIRST, Interruption, SECOND, for_layouts};
 use crate::vrrp::harness::conf::secs;
 
 /// Runs `test` with each interruption of each of the two nodes.
@@ -37,36 +39,30 @@ fn an_outage_of_the_master_ends_despite_an_interruption() {
         let window = cluster.layout().advert_int;
         interrupt_move(cluster, window, node, interruption);
 
-        // If the VIPs have stayed or returned, the restarted probe may ignore the failures of the next 30 s.
+        // If the VIPs have returned, a script may be starting the service for the next 30 s.
         cluster.run_for(secs(5));
-        cluster.wait_for(secs(45), "the end of the outage", |cluster| !cluster.holders().contains(&FIRST));
+        let limit = OUTAGE_LIMIT + secs(if cluster.layout().has_scripts { 30 } else { 0 });
+        cluster.wait_for(limit, "the end of the outage", |cluster| !cluster.holders().contains(&FIRST));
         cluster.run_for(secs(10));
         assert_ne!(cluster.holder(), FIRST);
     });
 }
 
 #[test]
-fn a_shared_outage_comes_to_rest_despite_an_interruption() {
+fn failing_trials_come_to_rest_despite_an_interruption() {
     for_interruptions(41_000, 1, |cluster, node, interruption| {
         cluster.site.broken.extend(0..cluster.layout().nodes);
         interrupt_move(cluster, secs(8), node, interruption);
-        cluster.run_for(undo_limit(cluster.layout()) + secs(45));
 
-        let max_moves = match interruption {
-            // A restart moves the VIPs itself and loses the suspension, so another attempt may follow.
-            Interruption::Restart => 5,
-            // The verification is lost, and the second node makes its own attempt.
-            Interruption::VrrpCrash if node == FIRST => 3,
-            Interruption::Upgrade if node == FIRST => 2,
-            Interruption::Upgrade | Interruption::VrrpCrash => {
-                // A new VRRP process may miss the offer, so that a third node takes over first. It also cannot resume
-                // the hold that its takeover has ended, and then preempts after the undo.
-                let layout = cluster.layout();
-                2 + usize::from(layout.nodes > 2) + usize::from(layout.ranking == Ranking::PeerOnHold)
-            }
+        // The interruption may end a verification or a backoff, and each master then tries each other node once.
+        let nodes = u32::try_from(cluster.layout().nodes).unwrap();
+        cluster.run_for((OUTAGE_LIMIT + undo_limit(cluster.layout())) * nodes);
+        let is_in_backoff = |cluster: &Cluster| {
+            let holders = cluster.holders();
+            let without_word = cluster.layout().without_word;
+            matches!(holders[..], [holder] if cluster.warns(holder, Code::FailoverSuspended) || without_word.contains(&holder))
         };
-        assert!(cluster.path().len() <= 1 + max_moves, "{:?}", cluster.path());
-        assert_eq!(cluster.holders().len(), 1);
+        cluster.wait_for(undo_limit(cluster.layout()), "a backoff", is_in_backoff);
     });
 }
 

@@ -60,7 +60,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         }),
         Row::number("vrrp_garp_master_delay", "<seconds>", 0..=MAX_DELAY_SECS, |g, n| g.garp.delay = n),
         Row::words("vrrp_garp_master_repeat", "<number>", |g, l| {
-            g.garp.repeat = l.number_from_one(U32)?;
+            g.garp.repeat = Some(l.number_from_one(U32)?);
             Ok(())
         }),
         Row::words("vrrp_garp_master_refresh", "<seconds>", |g, l| {
@@ -83,7 +83,10 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
                 minimise(&mut g.garp);
             }
         }),
-        Row::words("vrrp_garp_interval", "<seconds>", |g, l| announce_gap(&mut g.announce_gaps.arp, l)),
+        Row::words("vrrp_garp_interval", "<seconds>", |g, l| {
+            g.has_garp_interval = true;
+            announce_gap(&mut g.announce_gaps.arp, l)
+        }),
         Row::words("vrrp_gna_interval", "<seconds>", |g, l| announce_gap(&mut g.announce_gaps.na, l)),
         Row::words("vrrp_garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", extra_interval)
@@ -328,7 +331,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::seconds("notify_wait", |l| l.seconds(6, 0, 60_000_000), |g, wait| g.model.notify_wait = wait)
             .bare_is_error(),
         Row::boolean("warn_on_notify_failure", |g, yes| g.model.warn_on_notify_failure = yes),
-        Row::boolean("fast_handover", |g, yes| g.fast_handover = yes),
+        Row::boolean("fast_handover", |g, yes| g.fast_handover = Some(yes)),
         Row::words("drain_connections", "<1-3600>", |g, l| {
             g.drain_connections = Some(Duration::from_secs(l.number(1, DrainScope::MAX_SECONDS)?));
             Ok(())

@@ -34,8 +34,8 @@ pub(super) fn minimise(garp: &mut GarpDefaults) {
     if garp.delay == default.delay {
         garp.delay = 0;
     }
-    if garp.repeat == default.repeat {
-        garp.repeat = 1;
+    if garp.repeat() == default.repeat() {
+        garp.repeat = Some(1);
     }
     if garp.refresh_repeat == default.refresh_repeat {
         garp.refresh_repeat = 0;

@@ -13,10 +13,10 @@ pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) ->
     let GarpDraft { delay, repeat, refresh, refresh_repeat, lower_prio_delay, lower_prio_repeat, extra } =
         draft;
     let seconds = |value: u32| Duration::from_secs(u64::from(value));
-    let lower_repeat = global.lower_prio_repeat.unwrap_or(global.repeat);
+    let lower_repeat = global.lower_prio_repeat.unwrap_or(global.repeat());
     let lower_delay = global.lower_prio_delay.unwrap_or(global.delay);
     AnnounceSchedule {
-        repeat: NonZeroU32::new(repeat.unwrap_or(global.repeat)).unwrap_or(NonZeroU32::MIN),
+        repeat: NonZeroU32::new(repeat.unwrap_or(global.repeat())).unwrap_or(NonZeroU32::MIN),
         delay: seconds(delay.unwrap_or(global.delay)),
         refresh: seconds(refresh.unwrap_or(global.refresh)),
         refresh_repeat: refresh_repeat.unwrap_or(global.refresh_repeat),
@@ -33,7 +33,7 @@ mod tests {
     #[test]
     fn lower_priority_settings_default_to_the_global_values() {
         let draft = GarpDraft { repeat: Some(2), delay: Some(1), ..GarpDraft::default() };
-        let global = GarpDefaults { repeat: 7, delay: 9, ..GarpDefaults::default() };
+        let global = GarpDefaults { repeat: Some(7), delay: 9, ..GarpDefaults::default() };
         let made = schedule(draft, &global, false);
         assert_eq!((made.repeat.get(), made.delay.as_secs()), (2, 1));
         assert_eq!((made.lower_prio_repeat, made.lower_prio_delay.as_secs()), (7, 9));

@@ -140,6 +140,7 @@ impl InstanceValidator<'_, '_> {
             timer_expired_backup: _,
             sync_interface: _,
             client_probes: _,
+            probes: _,
             lists_vips: _,
         } = draft;
         let TrackDrafts { interfaces, scripts, files, processes, bfds } = tracks;
@@ -179,7 +180,8 @@ impl InstanceValidator<'_, '_> {
             repeated,
             promote_secondaries: promote_secondaries.is_some(),
             reset_connections,
-            fast_handover: fast_handover.unwrap_or(global.fast_handover),
+            fast_handover: fast_handover.or(global.fast_handover).unwrap_or(false),
+            is_ranked: false,
             drain_connections: drain_connections.or(global.drain_connections),
             routes,
             rules,

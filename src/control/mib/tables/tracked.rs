@@ -75,7 +75,9 @@ fn all_scripts(scripts: &[VrrpScript], audience: Audience) -> Table {
         let (command_line, program) = match &script.test {
             Test::Run(run) => (command(run), run.argv.first().map_or("", String::as_str)),
             Test::Readable(path) => (format!("'<{path}'").as_str().into(), path.as_str()),
-            Test::Probes(probes) => (audience.text(&Probe::redacted_summary(probes)).into(), ""),
+            Test::Probes(probes) | Test::Ranking(probes) => {
+                (audience.text(&Probe::redacted_summary(probes)).into(), "")
+            }
         };
         table
             .row(&[index])

@@ -1,4 +1,4 @@
-//! The TCP sockets of the `metrics` keyword, and the problem of a node that cannot be reached at them.
+//! The TCP sockets of the keywords `metrics` and `nodes`, and the problem of a node that cannot be reached at them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,10 +20,15 @@ const BACKLOG: i32 = 128;
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const FOREIGN_ADDRESS_REMEDY: &str = "Set `metrics` to this node's own address, and run `vrrpd reload`. If the \
     configuration selects that address with `@NAME` conditions, check that one of them has this node's host name.";
+const UNLISTED_REMEDY: &str = "Add this node's own address to `nodes`, and run `vrrpd reload`.";
+const NODES_PORT_REMEDY: &str = "Give the entries of `nodes` a port that is free on their hosts, and run `vrrpd reload` on \
+    each node.";
 
 #[derive(Default)]
 pub(super) struct MetricsListeners {
     configured: Vec<SocketAddr>,
+    /// Without `metrics`, the entries of `nodes`. Those that the host has are added to `configured`.
+    nodes: Vec<SocketAddr>,
     open: Vec<(SocketAddr, Socket)>,
     /// The configured addresses that could not be opened.
     failures: BTreeMap<SocketAddr, Failure>,
@@ -47,9 +52,29 @@ impl MetricsListeners {
 
     /// Sets the addresses for [`Self::update`].
     pub(super) fn configure(&mut self, model: &Model) {
-        self.configured.clone_from(&model.global.metrics.addresses);
-        self.node_addresses = model.metrics_node_addresses();
+        if model.listens_only_for_nodes() {
+            self.nodes.clone_from(&model.global.nodes);
+            self.node_addresses = self.nodes.iter().map(SocketAddr::ip).collect();
+            self.configured.retain(|address| self.nodes.contains(address));
+            self.add_own_entries();
+        } else {
+            self.nodes.clear();
+            self.configured.clone_from(&model.global.metrics.addresses);
+            self.node_addresses = model.metrics_node_addresses();
+        }
         self.failures.retain(|address, _| self.configured.contains(address));
+    }
+
+    fn add_own_entries(&mut self) {
+        if self.nodes.is_empty() {
+            return;
+        }
+        let Ok(own) = OwnAddresses::read() else { return };
+        for address in &self.nodes {
+            if own.contains(address.ip()) && !self.configured.contains(address) {
+                self.configured.push(*address);
+            }
+        }
     }
 
     /// Whether [`Self::update`] would close a socket.
@@ -64,6 +89,11 @@ impl MetricsListeners {
             drop(socket.shutdown(Shutdown::Both));
         }
 
+        // The network may not have been configured yet.
+        if self.configured.is_empty() {
+            self.add_own_entries();
+        }
+
         let now = kernel::now();
         let open_before = self.open.len();
         for address in self.configured.clone() {
@@ -73,7 +103,8 @@ impl MetricsListeners {
         }
         self.check_node_addresses(now);
 
-        let must_retry = !self.failures.is_empty() || self.foreign_since.is_some();
+        let lacks_entry = !self.nodes.is_empty() && self.configured.is_empty();
+        let must_retry = !self.failures.is_empty() || self.foreign_since.is_some() || lacks_entry;
         self.retry_at = must_retry.then_some(now + RETRY_INTERVAL);
         self.open.len() > open_before
     }
@@ -111,10 +142,15 @@ impl MetricsListeners {
             Problem::new(Code::MetricsUnavailable, ObjectKind::Process, "control", since, cause)
         };
         if let Some((address, Failure { since, error })) = self.failures.first_key_value() {
-            return Some(problem(
-                *since,
-                format!("Cannot open the `metrics` listener at {address}: {error}"),
-            ));
+            let keyword = if self.nodes.is_empty() { "metrics" } else { "nodes" };
+            let failed =
+                problem(*since, format!("Cannot open the `{keyword}` listener at {address}: {error}"));
+            return Some(if self.nodes.is_empty() { failed } else { failed.with_remedy(NODES_PORT_REMEDY) });
+        }
+        if !self.nodes.is_empty() {
+            let cause =
+                "No address in `nodes` is on this host, so no other host can poll this node".to_owned();
+            return Some(problem(self.foreign_since?, cause).with_remedy(UNLISTED_REMEDY));
         }
 
         let address = self.node_addresses.first()?;

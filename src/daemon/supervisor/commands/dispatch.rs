@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_control::moves::{MoveKind, MoveRecords, MoveRequest, MoveStatus, Moves, Step};
+use vrrpd_control::moves::{MoveKind, MoveRecords, MoveRequest, MoveStatus, Moves, ServiceWatch, Step};
 use vrrpd_control::nodes::{GroupObservation, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::config::{GlobalDefs, Model};
@@ -50,6 +50,8 @@ pub(crate) enum Request {
     ReportMaster(String, IpAddr),
     /// The VRRP process must run the client probes of the named instances.
     RunProbes(Vec<String>),
+    /// The VRRP process must test this node's own service.
+    Watch(Vec<ServiceWatch>),
     /// The control process must show these moves.
     Publish(Vec<MoveStatus>),
 }
@@ -184,6 +186,7 @@ impl Commands {
             Step::Execute(command) => return self.execute(command),
             Step::ReportMaster(instance, master) => return Some(Request::ReportMaster(instance, master)),
             Step::RunProbes(instances) => return Some(Request::RunProbes(instances)),
+            Step::Watch(watches) => return Some(Request::Watch(watches)),
             Step::Publish(moves) => return Some(Request::Publish(moves)),
             Step::Refuse(id, outcome) => self.reply(id, outcome),
             Step::Reply(id, outcome) => self.admin_state.reply_after_write(id, outcome),

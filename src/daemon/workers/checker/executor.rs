@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::track::{ClientFailure, FailureKind};
 use vrrpd_sys::checker::{ProbeContext, ProbeSet, ProbeTls, TlsFileSource, Vips, run_probe};
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -44,8 +43,11 @@ impl Executor {
                 let set = ProbeSet::new(probes, *closing, &mut self.probe_tls);
                 self.tasks.spawn(id, run_check(set, *timeout));
             }
-            Job::Client(probes, timeout, closing) => {
-                let set = ProbeSet::of_client(probes, *closing, &mut self.probe_tls);
+            Job::Client(probes, timeout, closing, own) => {
+                let mut set = ProbeSet::of_client(probes, *closing, &mut self.probe_tls);
+                if let Some(own) = own {
+                    set = set.as_own_test(*own);
+                }
                 self.tasks.spawn(id, run_client_probe(set, *timeout));
             }
         }
@@ -71,16 +73,13 @@ async fn run_check(set: ProbeSet, timeout: Duration) -> RunOutcome {
     match set.run(timeout).await {
         Ok(()) => RunOutcome::Passed,
         Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
-        Err(failure) if failure.kind() == FailureKind::Refused => RunOutcome::Refused(failure.into_text()),
-        Err(failure) => RunOutcome::Failed(failure.into_text(), None),
+        Err(failure) => RunOutcome::ProbeFailed(failure.kind(), failure.into_text()),
     }
 }
 
 async fn run_client_probe(set: ProbeSet, timeout: Duration) -> RunOutcome {
-    let failure = match set.run(timeout).await {
-        Ok(()) => None,
-        Err(failure) if failure.is_shortage() => return RunOutcome::Unknown(failure.to_string()),
-        Err(failure) => Some(ClientFailure { kind: failure.kind(), text: failure.into_text() }),
-    };
-    RunOutcome::Client { failure, flows: set.flows() }
+    match set.run_as_client(timeout).await {
+        Ok(failure) => RunOutcome::Client { failure, flows: set.flows() },
+        Err(shortage) => RunOutcome::Unknown(shortage.to_string()),
+    }
 }

@@ -436,6 +436,9 @@ impl Worker {
             ToVrrp::RunClientProbes(instances) => {
                 self.client_probes.run_now(kernel::now(), self.driver.engine(), &instances)
             }
+            ToVrrp::WatchServices(watches) => {
+                self.client_probes.watch(kernel::now(), self.driver.engine(), &watches)
+            }
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),

@@ -45,9 +45,13 @@ impl AdminStateTable {
         self.get(id).map_or(AdminState::Ordinary, |entry| entry.state)
     }
 
-    /// Whether an operator has put the instance into maintenance, or on hold through a switchover.
+    /// Whether the instance is in maintenance, on hold after a switchover, or unserving.
     pub(crate) fn is_out_of_service(&self, id: InstanceId) -> bool {
-        self.get(id).is_some_and(|entry| is_lasting(entry) && !entry.is_automatic_hold())
+        self.get(id).is_some_and(is_lasting)
+    }
+
+    pub(crate) fn is_unserving(&self, id: InstanceId) -> bool {
+        self.get(id).is_some_and(AdminOverride::is_unserving)
     }
 
     pub(crate) fn has_changed(&self) -> bool {
@@ -74,9 +78,9 @@ impl AdminStateTable {
 
     pub(crate) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
         self.ended_holds.remove(&id);
-        if !state.is_automatic_hold() {
+        if !state.is_unserving() {
             self.unheard.end(id);
-        } else if !self.get(id).is_some_and(AdminOverride::is_automatic_hold) {
+        } else if !self.is_unserving(id) {
             self.unheard.begin(id);
         }
 
@@ -97,11 +101,11 @@ impl AdminStateTable {
         settings: &VrrpInstance,
         priority: Priority,
     ) -> Option<Priority> {
-        // An address owner's priority never falls, and a master that undoes its automatic switchover has it only briefly.
+        // An address owner's priority never falls, and a master that undoes its move has it only briefly.
         if priority.is_owner() {
             return None;
         }
-        let hold = self.by_id.get_mut(&id).filter(|entry| entry.state == AdminState::Hold)?;
+        let hold = self.by_id.get_mut(&id).filter(|entry| is_operator_hold(entry))?;
         self.has_changed |= hold.master_priority.is_none();
         let at_move = *hold.master_priority.get_or_insert(priority);
         // After a forced move to a degraded peer, its next failure would only return it to the same priority.
@@ -123,18 +127,21 @@ impl AdminStateTable {
         self.first_expiry = self.by_id.values().filter_map(|entry| entry.info.expires).min();
     }
 
-    /// Keeps the instances that start on an automatic hold out of the election, until an advert or a poll shows whether
-    /// there is a master.
-    pub(crate) fn await_masters(&mut self, now: Instant) {
-        for (id, _) in self.by_id.iter().filter(|(_, state)| state.is_automatic_hold()) {
-            self.unheard.begin(*id);
-            self.unheard.await_report(now, *id);
+    /// Keeps an instance that starts as unserving out of the election, until an advert or a poll shows whether there is a
+    /// master.
+    pub(crate) fn await_master(&mut self, now: Instant, id: InstanceId, was_master: bool) {
+        if !self.is_unserving(id) {
+            return;
+        }
+        self.unheard.begin(id);
+        if !was_master {
+            self.unheard.await_report(now, id);
         }
     }
 
     /// Ends the hold of an instance that has become MASTER.
     pub(crate) fn record_takeover(&mut self, now: Instant, id: InstanceId) {
-        if let Some(hold) = self.get(id).filter(|entry| entry.state == AdminState::Hold).cloned() {
+        if let Some(hold) = self.get(id).filter(|entry| is_operator_hold(entry)).cloned() {
             self.end_hold(id);
             self.ended_holds.insert(id, (hold, now));
         }
@@ -150,9 +157,9 @@ impl AdminStateTable {
         is_recent
     }
 
-    /// Clears [`AdminState::Hold`], if the instance has it.
+    /// Ends the hold after an operator's switchover, if the instance has one.
     pub(crate) fn end_hold(&mut self, id: InstanceId) {
-        if self.state(id) == AdminState::Hold {
+        if self.get(id).is_some_and(is_operator_hold) {
             self.set(id, &AdminOverride::default());
         }
     }
@@ -226,8 +233,7 @@ impl AdminStateTable {
             self.by_id
                 .extend(state.filter(|one| is_lasting(one)).or(transient).map(|state| (id, state.clone())));
         }
-        for id in before.keys().filter(|id| !self.by_id.get(id).is_some_and(AdminOverride::is_automatic_hold))
-        {
+        for id in before.keys().filter(|id| !self.by_id.get(id).is_some_and(AdminOverride::is_unserving)) {
             self.unheard.end(*id);
         }
         self.has_changed = true;
@@ -300,6 +306,10 @@ fn carry_over<'a>(
 
 fn is_maintenance(state: &AdminOverride) -> bool {
     state.state == AdminState::Maintenance
+}
+
+fn is_operator_hold(state: &AdminOverride) -> bool {
+    state.state == AdminState::Hold && !state.is_unserving()
 }
 
 /// Whether a state outlasts the command that set it.

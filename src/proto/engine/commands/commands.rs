@@ -51,6 +51,8 @@ pub(in crate::engine) enum Progress {
     EnteredMaintenance,
     LeftMaintenance,
     MayReturn,
+    /// `switchover --back` has ended the rank unserving.
+    Serving,
 }
 
 impl Commands {
@@ -245,9 +247,21 @@ impl Commands {
                     .undo(now, command, target, group, out)
                     .map_or(Progress::NoOutcome, Progress::Ended);
             }
+            OperatorAction::BeginUnserving => {
+                if group.admin_state() != AdminState::Maintenance {
+                    out.push(group.set_state(command.with(AdminState::Hold)));
+                }
+                return Progress::NoOutcome;
+            }
+            OperatorAction::EndUnserving => {
+                if group.unserving().is_some() {
+                    out.push(group.set_state(AdminOverride::default()));
+                }
+                return Progress::NoOutcome;
+            }
             OperatorAction::Return if group.admin_state() == AdminState::Hold => {
                 out.push(group.set_state(AdminOverride::default()));
-                return Progress::MayReturn;
+                return if group.unserving().is_some() { Progress::Serving } else { Progress::MayReturn };
             }
             OperatorAction::Return if is_for_all => return Progress::NoOutcome,
             OperatorAction::Return if is_master => {
@@ -337,7 +351,13 @@ impl Commands {
             Progress::LeftMaintenance => {
                 TargetOutcome::Rejoined(group.priority(), group.preempts(), group.adverts(now))
             }
-            Progress::MayReturn => {
+            Progress::Serving if group.is_master() => TargetOutcome::IsMaster,
+            Progress::Serving
+                if group.follows_a_master() && !(group.preempts() && group.outranks_master()) =>
+            {
+                TargetOutcome::IsStandby(group.priority(), group.adverts(now))
+            }
+            Progress::MayReturn | Progress::Serving => {
                 self.track(Switchover::new(now, command, target.name.clone(), group).back(group))?
             }
         };
@@ -362,7 +382,7 @@ impl Commands {
         let prior = self.undo_log.get(command.id, group)?.clone();
         let switchover = Switchover::new(now, command, target.name.clone(), group);
         if prior.was_master {
-            self.track(Ok(switchover.reclaim(group, out)))
+            self.track(Ok(switchover.reclaim(group, prior.admin, out)))
         } else if group.is_master() && prior.admin.state != AdminState::Ordinary {
             self.track(switchover.restore(group, prior.admin, out))
         } else {
@@ -459,6 +479,8 @@ fn sets_admin_state(action: OperatorAction, group: ElectionGroup<'_>) -> bool {
         | OperatorAction::Failover => group.is_master(),
         OperatorAction::Return => group.admin_state() == AdminState::Hold,
         OperatorAction::Announce
+        | OperatorAction::BeginUnserving
+        | OperatorAction::EndUnserving
         | OperatorAction::ConfirmFenced
         | OperatorAction::Service(_)
         | OperatorAction::Undo => false,

@@ -69,7 +69,7 @@ impl<'a> HoldReview<'a> {
         matches!(self.instances[slot].adverts(self.now), AdvertStatus::From(..))
     }
 
-    /// Resumes the hold that a takeover has ended, if the former master has undone its automatic switchover. This node
+    /// Resumes the hold that a takeover has ended, if the former master has undone its move. This node
     /// would otherwise preempt that master, and move the VIPs a third time.
     fn resume_if_overruled(&mut self, slot: Slot) -> bool {
         let transition = self.instances[slot].election().last_transition();

@@ -59,9 +59,12 @@ pub struct CommandInfo {
     /// When the command's effect expires on the monotonic clock, which setting the system time does not move.
     #[serde(default)]
     pub expires: Option<Instant>,
-    /// Whether `client_probe ... failover` has caused the switchover. `reason` then has the probe's error.
+    /// Whether `client_probe ... failover` has caused the command. `reason` then has the probe's error.
     #[serde(default, rename = "automatic")]
     pub is_automatic: bool,
+    /// Whether this node's own test was failing at that time, so that the test can also show the repair.
+    #[serde(default)]
+    pub own_test_failed: bool,
 }
 
 impl CommandInfo {
@@ -136,8 +139,12 @@ pub enum OperatorAction {
         /// Enter maintenance mode.
         maintenance: bool,
     },
-    /// Move the VIPs to a peer at once and leave them there, because clients get no answer from this node.
+    /// Move the VIPs to a peer at once and make this node unserving, because clients get no answer from it.
     Failover,
+    /// Make this node unserving, because it has failed another node's verification of a move.
+    BeginUnserving,
+    /// End that rank, because a test or a probe shows that this node serves clients.
+    EndUnserving,
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
     /// Leave maintenance mode and take part in the election again.
@@ -145,8 +152,7 @@ pub enum OperatorAction {
     /// Run a `vrrpd service` subcommand on the named service.
     Service(ServiceAction),
     /// Give every instance the role and the administrative state that it had before the command with the same ID. A
-    /// former master takes its VIPs back at once, even with `nopreempt`. After [`Self::Failover`], it does so
-    /// whatever the priorities.
+    /// former master takes its VIPs back at once, whatever the priorities, and even with `nopreempt`.
     Undo,
 }
 
@@ -229,6 +235,9 @@ pub enum TargetOutcome {
     Rejoined(Priority, bool, AdvertStatus),
     /// The instance has left maintenance mode, but is in FAULT. The field is the current master.
     RejoinedInFault(AdvertStatus),
+    /// `switchover --back` has ended the rank unserving of an instance that does not preempt. The fields are its
+    /// priority and the current master.
+    IsStandby(Priority, AdvertStatus),
     /// `switchover --back` cannot move the VIPs to an instance in FAULT. The field is the current master.
     StaysInFault(AdvertStatus),
     IsMaster,
@@ -345,8 +354,8 @@ pub struct AdminOverride {
 }
 
 impl AdminOverride {
-    /// Whether this is the hold after [`OperatorAction::Failover`].
-    pub fn is_automatic_hold(&self) -> bool {
+    /// Whether the node has the rank unserving. That is stored as an automatic hold, which 2.0.0 can read.
+    pub fn is_unserving(&self) -> bool {
         self.state == AdminState::Hold && self.info.is_automatic
     }
 

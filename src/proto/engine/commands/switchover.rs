@@ -64,6 +64,8 @@ pub(in crate::engine) struct Switchover {
     until: Instant,
     /// The administrative state to set once the VIPs have moved.
     final_state: AdminOverride,
+    /// The administrative state to set if the VIPs stay on this node, or return to it.
+    master_state: AdminOverride,
     /// `maintenance --force`: the VIPs are released even if no peer takes over.
     is_final: bool,
     /// The evidence of a second master when the command began. Releasing the VIPs clears it from the instance.
@@ -126,6 +128,7 @@ impl Switchover {
             since: now,
             until: now + group.election_timeout(),
             final_state: command.with(AdminState::Ordinary),
+            master_state: group.unserving().unwrap_or_default(),
             is_final: false,
             split_brain: group.split_brain(),
             vip_check: None,
@@ -165,9 +168,13 @@ impl Switchover {
         }
         let purpose = match state {
             AdminState::Maintenance => MovePurpose::Maintenance,
-            _ if self.final_state.is_automatic_hold() => MovePurpose::Failover,
+            _ if self.final_state.is_unserving() => MovePurpose::Failover,
             _ => MovePurpose::Switchover,
         };
+        // An operator's switchover does not show that this node has been repaired.
+        if purpose == MovePurpose::Switchover && self.master_state.is_unserving() {
+            self.final_state = self.master_state.clone();
+        }
         info!("({}) handing the VIPs over to another node", self.name);
         let trusts_peer = force || is_verified;
         self.vip_check = (!trusts_peer).then(|| VipCheck::new(group));
@@ -224,10 +231,15 @@ impl Switchover {
         Ok(self)
     }
 
-    /// Begins to undo a move to a peer, by taking the VIPs back at once.
-    pub(super) fn reclaim(mut self, group: ElectionGroup<'_>, out: &mut Vec<CommandEffect>) -> Self {
-        let overrules = group.admin_override().is_automatic_hold() && !group.outranks_master();
-        self.begin_reclaim(self.since, ReclaimCause::Undo, overrules, group, out);
+    /// Begins to undo a move to a peer, by taking the VIPs back at once. `prior` is the state before that move.
+    pub(super) fn reclaim(
+        mut self,
+        group: ElectionGroup<'_>,
+        prior: AdminOverride,
+        out: &mut Vec<CommandEffect>,
+    ) -> Self {
+        self.master_state = Some(prior).filter(AdminOverride::is_unserving).unwrap_or_default();
+        self.begin_reclaim(self.since, ReclaimCause::Undo, !group.outranks_master(), group, out);
         self
     }
 
@@ -286,6 +298,8 @@ impl Switchover {
                 release && matches!(self.stage, Stage::Yielding)
             }
             OperatorAction::Announce
+            | OperatorAction::BeginUnserving
+            | OperatorAction::EndUnserving
             | OperatorAction::ConfirmFenced
             | OperatorAction::Failover
             | OperatorAction::Service(_)
@@ -379,7 +393,7 @@ impl Switchover {
             Stage::Offered if !group.is_master() && !group.follows_a_master() => {
                 self.stage = Stage::Released;
                 self.since = now;
-                if self.final_state.is_automatic_hold() {
+                if self.final_state.is_unserving() {
                     self.until = self.until.max(now + REPORT_VALIDITY);
                     out.push(CommandEffect::AwaitReportedMaster(slots.clone()));
                 }
@@ -422,7 +436,7 @@ impl Switchover {
 
         let cause = ReclaimCause::Incomplete(peer);
         if is_futile {
-            out.push(group.set_state(AdminOverride::default()));
+            out.push(group.set_state(self.master_state.clone()));
             self.enter_last_stage(Stage::Reclaiming { cause, is_settling: false }, now, out);
         } else {
             self.begin_reclaim(now, cause, overrules, group, out);
@@ -438,7 +452,7 @@ impl Switchover {
         group: ElectionGroup<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
-        out.push(group.set_state(AdminOverride::default()));
+        out.push(group.set_state(self.master_state.clone()));
         out.extend(group.set_switchover_role(|_| SwitchoverRole::Reclaiming { overrules }));
         out.push(CommandEffect::Reclaim(group.slots().to_vec()));
 
@@ -523,7 +537,7 @@ impl Switchover {
                 return Some(TargetOutcome::ForcedOut(Abort::NoPeer));
             }
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
-                out.push(group.set_state(AdminOverride::default()))
+                out.push(group.set_state(self.master_state.clone()))
             }
             _ => {}
         }

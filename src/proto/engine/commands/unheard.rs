@@ -15,7 +15,7 @@ use crate::vrrp::InstanceId;
 /// How long an instance stays out of the election without another report. It covers two lost polls.
 pub(super) const REPORT_VALIDITY: Duration = Duration::from_millis(2500);
 
-/// The instances on an automatic hold that have received no advert since it began.
+/// The instances that have received no advert since they became unserving.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct UnheardMasters(FxHashMap<InstanceId, Option<Abstention>>);
 

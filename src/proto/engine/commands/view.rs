@@ -196,6 +196,11 @@ impl<'a> ElectionGroup<'a> {
             .find(|entry| entry.state == AdminState::Maintenance)
     }
 
+    /// Returns the administrative state of a node that is unserving.
+    pub(super) fn unserving(self) -> Option<AdminOverride> {
+        Some(self.admin_override()).filter(AdminOverride::is_unserving)
+    }
+
     /// Returns the most restrictive administrative state among the instances, with its author, reason and time limit.
     pub(super) fn admin_override(self) -> AdminOverride {
         let overrides = self.ids().filter_map(|id| self.view.admin.get(id));

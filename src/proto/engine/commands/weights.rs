@@ -13,6 +13,10 @@ pub(super) fn degraded_priorities(settings: &VrrpInstance) -> DegradedPriorities
         return DegradedPriorities::default();
     }
 
+    if settings.is_ranked {
+        return DegradedPriorities::of_ranks();
+    }
+
     let adjustment = Adjustment::of_instance(settings, FileAssumption::ZeroOrOne);
     let floor = Priority::clamped(i64::from(settings.priority.get()) + adjustment.min());
     let weights = u8::try_from(adjustment.max() - adjustment.min()).unwrap_or(u8::MAX);

@@ -183,8 +183,8 @@ impl ProblemView<'_> {
         };
         let entries = members.iter().filter_map(|member| operator.admin().get(instances.id(*member)));
         let entry = entries.max_by_key(|entry| entry.state)?;
-        if entry.is_automatic_hold() {
-            return Some(self.automatic_hold(slot, members, &subject, &entry.info));
+        if entry.is_unserving() {
+            return Some(self.unserving(slot, members, &subject, &entry.info));
         }
         let author = author(&entry.info);
         let (code, summary, failures) = match entry.state {
@@ -217,10 +217,9 @@ impl ProblemView<'_> {
         Some(problem)
     }
 
-    /// Returns the warning for the hold after an automatic switchover. Unlike a command's, it is a warning even if this
-    /// node would not preempt, because this node is known not to serve clients.
-    fn automatic_hold(&self, slot: Slot, members: &[Slot], subject: &str, info: &CommandInfo) -> Problem {
-        let mut cause = format!("{subject} has switched over by itself, because {}", info.reason);
+    /// Returns the warning for the rank unserving. It has the code of the automatic hold of 2.0.0.
+    fn unserving(&self, slot: Slot, members: &[Slot], subject: &str, info: &CommandInfo) -> Problem {
+        let mut cause = format!("{subject} is unserving on this node, because {}", info.reason);
         if let Some(master) = self.engine.instances[slot].election().conditions().reported_master {
             cause +=
                 &format!(". The adverts of {master} do not arrive, so this node stays out of the election");
@@ -229,9 +228,11 @@ impl ProblemView<'_> {
         let name = self.name(slot);
         let argument = name_argument(name);
         let mut remedy = format!(
-            "Repair the service or the firewall on this node, and then run `vrrpd switchover --back {argument}` to end \
-             the hold."
+            "Repair the service or the firewall on this node, and then run `vrrpd switchover --back {argument}`."
         );
+        if info.own_test_failed {
+            remedy += " The rank also ends when this node's own test has passed for 30 s.";
+        }
         if self.engine.instances[slot].settings().preemption == Preemption::Never {
             remedy += " With `nopreempt`, the VIP then stays where it is.";
         }

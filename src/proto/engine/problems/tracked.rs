@@ -71,7 +71,9 @@ impl TrackedView<'_> {
         };
         let Description { code, kind, mut summary, detail } = description;
         // Weights do not change the priority of an address owner.
-        if let Some(penalty) = penalty.filter(|_| !self.settings.priority.is_owner()) {
+        if let Some(rank) = self.check(name).and_then(ScriptMonitor::rank) {
+            summary += &format!(", which ranks this node as {rank}");
+        } else if let Some(penalty) = penalty.filter(|_| !self.settings.priority.is_owner()) {
             summary += &format!(", which lowers the priority by {penalty}");
         }
         let cause = match &detail {

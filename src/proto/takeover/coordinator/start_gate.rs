@@ -81,8 +81,8 @@ impl StartGate {
             wait.deadline = None;
             return;
         }
-        for advertising_since in members.iter().filter_map(|member| member.advertising_since()) {
-            wait.not_before = wait.not_before.max(advertising_since + delay);
+        for term in members.iter().filter_map(|member| member.term()) {
+            wait.not_before = wait.not_before.max(term.since + delay);
         }
 
         if let Some((peer, silent_at)) = members.iter().find_map(|member| member.other_master(now)) {

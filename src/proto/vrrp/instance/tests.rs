@@ -42,6 +42,7 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
         |address: IpAddr| Announcement { interface, mac: MacAddr([2, 0, 0, 0, 0, 1]), address };
     let place = |address: &VirtualAddress| InterfaceAddress { interface, address: address.clone() };
     InstanceConditions {
+        rank: vrrpd_model::units::Rank::Healthy,
         path: Some(Path {
             interface: Some(interface),
             source: OWN.into(),

@@ -117,6 +117,7 @@ impl<W: Observer> Lan<W> {
             worker: before.worker,
             clock_lag: before.clock_lag,
             failing: before.failing,
+            probes_time_out: before.probes_time_out,
             files: before.files,
             services: before.services.after_power_loss(),
             broken_sessions: before.broken_sessions,
@@ -269,6 +270,15 @@ impl<W: Observer> Lan<W> {
             node.failing.insert(name.to_owned());
         }
         self.changed = self.now;
+        Ok(())
+    }
+
+    /// Sets whether the failing probes of a host time out, which ranks it as slow instead of dead.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`].
+    pub fn set_probes_time_out(&mut self, host: usize, time_out: bool) -> Done {
+        self.host_mut(host)?.probes_time_out = time_out;
         Ok(())
     }
 

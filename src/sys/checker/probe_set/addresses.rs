@@ -1,9 +1,11 @@
 //! Tries the addresses of a probe until one succeeds.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use vrrpd_model::config::{ProbeEndpoint, ProbeHost};
 use vrrpd_proto::balancer::Target;
@@ -13,6 +15,23 @@ use crate::checker::deadline::Deadline;
 
 /// How long 127.0.0.1 may stay silent before ::1 is tried too. It is curl's value (RFC 8305, 5).
 const LOCALHOST_DELAY: Duration = Duration::from_millis(200);
+
+/// The addresses of this node to which an own test sends its requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestAddresses {
+    pub ipv4: IpAddr,
+    pub ipv6: IpAddr,
+}
+
+impl TestAddresses {
+    pub(super) fn instead_of(self, configured: &ProbeEndpoint) -> ProbeEndpoint {
+        let is_ipv6 = matches!(configured.host, ProbeHost::Address { ip: IpAddr::V6(_), .. });
+        ProbeEndpoint {
+            host: ProbeHost::from(if is_ipv6 { self.ipv6 } else { self.ipv4 }),
+            port: configured.port,
+        }
+    }
+}
 
 /// Returns one target for each address of `host`.
 pub(super) fn targets(host: &ProbeHost, port: u16, deadline: Deadline) -> Vec<Target> {

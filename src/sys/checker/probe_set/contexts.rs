@@ -31,9 +31,12 @@ impl ProbeTls {
         Self { source, caches: HashMap::new() }
     }
 
-    /// Returns the cache for `probe`, or `None` if it does not use TLS.
+    /// Returns the cache for `probe`, or `None` if it cannot use TLS. A client probe may be redirected to `https`.
     pub(super) fn cache_for(&mut self, probe: &Probe, purpose: Purpose) -> Option<TlsCache> {
-        let Probe::Http(HttpProbe { tls: true, ca_file, .. }) = probe else { return None };
+        let Probe::Http(HttpProbe { tls, ca_file, .. }) = probe else { return None };
+        if !tls && purpose == Purpose::Check {
+            return None;
+        }
         let (trust, build): (Trust, Build) = match (ca_file, purpose) {
             (Some(file), _) => (Trust::CaFile(file.clone()), TlsContext::verifying),
             (None, Purpose::Client) => (Trust::Host, TlsContext::inspecting),

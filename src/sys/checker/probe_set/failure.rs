@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::config::{HttpProbe, Probe};
-use vrrpd_model::text::Redacted;
+use vrrpd_model::text::{Redacted, visible_within};
 use vrrpd_proto::track::FailureKind;
 
 use crate::checker::deadline::Deadline;
@@ -34,7 +34,9 @@ impl ProbeFailure {
         let name = probe.name().visible_within(Self::MAX_NAME);
         let hint = hint(probe, cause);
         let text = name.map(|name| match cause {
-            Cause::Status(_) | Cause::TextMissing { .. } => format!("{name} {cause}{hint}"),
+            Cause::Status(_) | Cause::Redirect(_) | Cause::TextMissing { .. } => {
+                format!("{name} {cause}{hint}")
+            }
             _ => format!("{name} failed: {cause}{hint}"),
         });
         Self {
@@ -78,6 +80,8 @@ fn hint(probe: &Probe, cause: &Cause) -> &'static str {
 pub(in crate::checker) enum Cause {
     /// The HTTP status is not an accepted one.
     Status(u16),
+    /// A client probe has got a redirect with this `Location`.
+    Redirect(String),
     /// The HTTP body lacks the `contains` text. `is_truncated` means that the search ended at its size limit.
     TextMissing { status: u16, is_truncated: bool },
     /// The deadline has passed while the probe waited for `missing`.
@@ -103,6 +107,7 @@ impl Cause {
             Self::Status(_) | Self::TextMissing { .. } | Self::Error(ProbeError::DnsResponse(_)) => {
                 FailureKind::Response
             }
+            Self::Redirect(_) => FailureKind::Redirect,
             Self::WrongSource(_) => FailureKind::WrongSource,
             Self::Timeout { .. } if matches!(probe, Probe::Dns(_)) => FailureKind::SilentDns,
             Self::Timeout { .. } if is_connected => FailureKind::Slow,
@@ -117,7 +122,11 @@ impl Cause {
             Self::Error(error) => matches!(error, ProbeError::Shortage(_)),
             // The address that could not be tried might have answered.
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.is_shortage()),
-            Self::Status(_) | Self::TextMissing { .. } | Self::Timeout { .. } | Self::WrongSource(_) => false,
+            Self::Status(_)
+            | Self::Redirect(_)
+            | Self::TextMissing { .. }
+            | Self::Timeout { .. }
+            | Self::WrongSource(_) => false,
         }
     }
 
@@ -126,7 +135,11 @@ impl Cause {
         match self {
             Self::Timeout { .. } | Self::Error(ProbeError::DnsResponse(_)) => true,
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.may_depend_on_dns_type()),
-            Self::Error(_) | Self::Status(_) | Self::TextMissing { .. } | Self::WrongSource(_) => false,
+            Self::Error(_)
+            | Self::Status(_)
+            | Self::Redirect(_)
+            | Self::TextMissing { .. }
+            | Self::WrongSource(_) => false,
         }
     }
 
@@ -157,6 +170,19 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Status(status) => write!(f, "returned {status}"),
+            Self::Redirect(location) if location.is_empty() => {
+                f.write_str("redirects without a `Location`; probe a page that responds with 200 instead")
+            }
+            Self::Redirect(location) => {
+                // The query may have a session token.
+                let url = location.split(['?', '#']).next().unwrap_or_default();
+                write!(
+                    f,
+                    "redirects to {}; probe that URL with the VIP as its address and its name in `host`, or a page \
+                     that does not redirect",
+                    visible_within(url, ProbeFailure::MAX_NAME / 2)
+                )
+            }
             Self::TextMissing { status, is_truncated: false } => {
                 write!(f, "returned {status}, but the body does not contain the expected text")
             }

@@ -9,6 +9,7 @@ mod contexts;
 mod echo;
 mod failure;
 mod lookup;
+mod redirect;
 mod request;
 pub(super) mod response;
 #[cfg(test)]
@@ -18,13 +19,16 @@ mod trace;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesOrdered;
-use vrrpd_model::config::Probe;
-use vrrpd_proto::track::Flow;
+use vrrpd_model::config::{DnsProbe, Probe, ProbeEndpoint};
+use vrrpd_proto::track::{ClientFailure, FailureKind, Flow};
 
+pub use self::addresses::TestAddresses;
 pub use self::closing::{Closing, PortBudget};
 pub use self::contexts::ProbeTls;
 pub use self::failure::ProbeFailure;
+use self::request::Request;
 use self::trace::Trace;
 use super::deadline::Deadline;
 use super::tls_cache::TlsCache;
@@ -49,7 +53,9 @@ enum Purpose {
 #[derive(Debug)]
 struct Entry {
     probe: Probe,
-    /// The TLS context of an `https` probe.
+    /// Replaces the destination in an own test.
+    own: Option<TestAddresses>,
+    /// The TLS context, if the probe or a redirect can use `https`.
     tls: Option<TlsCache>,
     trace: Trace,
 }
@@ -66,9 +72,19 @@ impl ProbeSet {
         Self::with_purpose(probes, closing, tls, Purpose::Client)
     }
 
+    /// Sends the requests to this node's `own` addresses, with the `Host` and SNI of their configured destinations.
+    #[must_use]
+    pub fn as_own_test(mut self, own: TestAddresses) -> Self {
+        for entry in &mut self.entries {
+            entry.own = Some(own);
+        }
+        self
+    }
+
     fn with_purpose(probes: &[Probe], closing: Closing, tls: &mut ProbeTls, purpose: Purpose) -> Self {
         let entry = |probe: &Probe| Entry {
             probe: probe.clone(),
+            own: None,
             tls: tls.cache_for(probe, purpose),
             trace: Trace::default(),
         };
@@ -92,6 +108,33 @@ impl ProbeSet {
         Ok(())
     }
 
+    /// Like [`Self::run`], but waits for all lines, so that the failure has the path of each one that has failed.
+    ///
+    /// # Errors
+    /// This host lacks the resources for a line, so that the run has no result.
+    pub async fn run_as_client(&self, timeout: Duration) -> Result<Option<ClientFailure>, ProbeFailure> {
+        let deadline = Deadline::after(timeout);
+        let results =
+            join_all(self.entries.iter().map(|entry| entry.run(self.purpose, self.closing, deadline))).await;
+
+        let mut failures = Vec::new();
+        let mut paths = Vec::new();
+        for (entry, result) in self.entries.iter().zip(results) {
+            let Err(failure) = result else { continue };
+            if failure.is_shortage() {
+                return Err(failure);
+            }
+            if failure.kind() != FailureKind::Redirect {
+                paths.extend(entry.trace.last_path());
+            }
+            failures.push(failure);
+        }
+
+        // A redirect must not hide the failure of a later line.
+        let first = failures.into_iter().min_by_key(|failure| failure.kind() == FailureKind::Redirect);
+        Ok(first.map(|failure| ClientFailure { kind: failure.kind(), text: failure.into_text(), paths }))
+    }
+
     /// Returns the packets that the latest run has sent, up to [`Flow::MAX_PER_RUN`].
     pub fn flows(&self) -> Vec<Flow> {
         self.entries.iter().flat_map(|entry| entry.trace.flows()).take(Flow::MAX_PER_RUN).collect()
@@ -103,14 +146,24 @@ impl Entry {
         let trace = &self.trace;
         trace.clear();
         let result = match &self.probe {
-            Probe::Tcp(endpoint) => connection::open(endpoint, closing, deadline, trace).await.map(drop),
-            Probe::Http(http) => {
-                request::fetch(http, self.tls.as_ref(), purpose, closing, deadline, trace).await
+            Probe::Tcp(endpoint) => {
+                connection::open(&self.destination(endpoint), closing, deadline, trace).await.map(drop)
             }
-            Probe::Dns(dns) => lookup::query(dns, deadline, trace).await,
+            Probe::Http(http) => {
+                let request = Request { tls: self.tls.as_ref(), purpose, closing, deadline, trace };
+                request.fetch(http, self.destination(&http.endpoint).host).await
+            }
+            Probe::Dns(dns) => {
+                let dns = DnsProbe { endpoint: self.destination(&dns.endpoint), ..dns.clone() };
+                lookup::query(&dns, deadline, trace).await
+            }
             Probe::Ping(ping) => echo::ping(ping, deadline, trace).await,
         };
         result.map_err(|cause| ProbeFailure::new(&self.probe, &cause, trace.is_connected()))
+    }
+
+    fn destination(&self, configured: &ProbeEndpoint) -> ProbeEndpoint {
+        self.own.map_or_else(|| configured.clone(), |own| own.instead_of(configured))
     }
 }
 

@@ -3,13 +3,14 @@
 use std::net::IpAddr;
 
 use tokio::net::TcpStream;
-use vrrpd_model::config::{HttpProbe, ProbeHost};
+use vrrpd_model::config::{HttpProbe, ProbeEndpoint, ProbeHost};
 use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::Purpose;
 use super::closing::Closing;
 use super::connection;
 use super::failure::Cause;
+use super::redirect;
 use super::response::Response;
 use super::trace::Trace;
 use crate::checker::deadline::Deadline;
@@ -18,52 +19,80 @@ use crate::checker::tls::{Inspection, TlsContext, TlsError, TlsSession, Verifica
 use crate::checker::tls_cache::TlsCache;
 use crate::checker::tls_dialogue::Tls;
 
-/// Requests the URL and checks the response. `tls` is `None` for plain HTTP.
-pub(super) async fn fetch(
-    probe: &HttpProbe,
-    tls: Option<&TlsCache>,
-    purpose: Purpose,
-    closing: Closing,
-    deadline: Deadline,
-    trace: &Trace,
-) -> Result<(), Cause> {
-    let Some(tls) = tls else { return attempt(probe, None, purpose, closing, deadline, trace).await };
-    let context = tls.context(deadline).await?;
-    let result = attempt(probe, Some(&context), purpose, closing, deadline, trace).await;
-    if matches!(result, Err(Cause::Error(_)))
-        && let Some(renewed) = tls.renewed(&context, deadline).await
-    {
-        return attempt(probe, Some(&renewed), purpose, closing, deadline, trace).await;
-    }
-    result
+/// The settings of one run of an HTTP probe.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    /// `None` if no request can use TLS.
+    pub(super) tls: Option<&'a TlsCache>,
+    pub(super) purpose: Purpose,
+    pub(super) closing: Closing,
+    pub(super) deadline: Deadline,
+    pub(super) trace: &'a Trace,
 }
 
-async fn attempt(
-    probe: &HttpProbe,
-    context: Option<&TlsContext>,
-    purpose: Purpose,
-    closing: Closing,
-    deadline: Deadline,
-    trace: &Trace,
-) -> Result<(), Cause> {
-    let mut stream = connection::open(&probe.endpoint, closing, deadline, trace).await?;
-    let text = bytes_of(probe.contains.as_deref().unwrap_or_default());
-    let mut response = Response::new(request(probe), &probe.status, &text);
-    if let Some(context) = context {
-        let session = tls_session(probe, context, purpose)?;
-        exchange(&mut stream, &mut Tls::new(session, &mut response, true), deadline).await?;
-    } else {
-        exchange(&mut stream, &mut response, deadline).await?;
+impl Request<'_> {
+    /// Requests the URL from `server`, and checks the response.
+    pub(super) async fn fetch(self, probe: &HttpProbe, server: ProbeHost) -> Result<(), Cause> {
+        let mut result = self.fetch_one(probe, &server).await;
+        let mut current = probe.clone();
+        for _ in 0..redirect::LIMIT {
+            let Err(Cause::Redirect(location)) = &result else { break };
+            let Some(next) = redirect::follow(&current, location) else { break };
+            result = self.fetch_one(&next, &server).await;
+            current = next;
+        }
+        result
     }
-    if !response.is_complete() {
-        connection::drain(stream, deadline).await;
+
+    async fn fetch_one(self, probe: &HttpProbe, server: &ProbeHost) -> Result<(), Cause> {
+        let endpoint = ProbeEndpoint { host: server.clone(), port: probe.endpoint.port };
+        let Some(tls) = self.tls.filter(|_| probe.tls) else {
+            return self.attempt(probe, &endpoint, None).await;
+        };
+        let context = tls.context(self.deadline).await?;
+        let result = self.attempt(probe, &endpoint, Some(&context)).await;
+        if matches!(result, Err(Cause::Error(_)))
+            && let Some(renewed) = tls.renewed(&context, self.deadline).await
+        {
+            return self.attempt(probe, &endpoint, Some(&renewed)).await;
+        }
+        result
     }
-    response.result()
+
+    async fn attempt(
+        self,
+        probe: &HttpProbe,
+        endpoint: &ProbeEndpoint,
+        context: Option<&TlsContext>,
+    ) -> Result<(), Cause> {
+        let Self { purpose, closing, deadline, trace, .. } = self;
+        let mut stream = connection::open(endpoint, closing, deadline, trace).await?;
+        let text = bytes_of(probe.contains.as_deref().unwrap_or_default());
+        let mut response = Response::new(request(probe), &probe.status, &text);
+        if let Some(context) = context {
+            let session = tls_session(probe, context, purpose)?;
+            exchange(&mut stream, &mut Tls::new(session, &mut response, true), deadline).await?;
+        } else {
+            exchange(&mut stream, &mut response, deadline).await?;
+        }
+        if !response.is_complete() {
+            connection::drain(stream, deadline).await;
+        }
+
+        match response.result() {
+            Err(Cause::Status(300..=399))
+                if purpose == Purpose::Client && probe.status == HttpProbe::DEFAULT_STATUS =>
+            {
+                Err(Cause::Redirect(response.location()))
+            }
+            result => result,
+        }
+    }
 }
 
 fn tls_session(probe: &HttpProbe, context: &TlsContext, purpose: Purpose) -> Result<TlsSession, TlsError> {
-    let host = host(probe);
-    let server = without_port(&host);
+    let host = probe.host_header();
+    let server = HttpProbe::without_port(&host);
     // SNI must not be an address (RFC 6066, 3).
     let name = server.parse::<IpAddr>().is_err().then_some(server);
     if probe.ca_file.is_some() {
@@ -90,34 +119,11 @@ async fn exchange(
 }
 
 fn request(probe: &HttpProbe) -> Vec<u8> {
-    let (path, host) = (&probe.path, host(probe));
+    let (path, host) = (&probe.path, probe.host_header());
     let text = format!(
         "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: vrrpd\r\nAccept: */*\r\nConnection: close\r\n\r\n"
     );
     bytes_of(&text).into_owned()
-}
-
-/// Returns the value of the `Host` header. Like curl's, it has no IPv6 zone and no default port.
-fn host(probe: &HttpProbe) -> String {
-    if let Some(host) = &probe.host {
-        return host.clone();
-    }
-    let host = match &probe.endpoint.host {
-        ProbeHost::Localhost => "localhost".to_owned(),
-        ProbeHost::Address { ip: IpAddr::V4(ip), .. } => ip.to_string(),
-        ProbeHost::Address { ip: IpAddr::V6(ip), .. } => format!("[{ip}]"),
-    };
-    let port = probe.endpoint.port;
-    if port == HttpProbe::default_port(probe.tls) { host } else { format!("{host}:{port}") }
-}
-
-/// Returns the name or address in a `Host` header value, as a certificate lists it.
-fn without_port(host: &str) -> &str {
-    match host.strip_prefix('[') {
-        Some(rest) => rest.split_once(']').map_or(rest, |(address, _)| address),
-        None if host.parse::<IpAddr>().is_ok() => host,
-        None => host.split_once(':').map_or(host, |(name, _)| name).trim_end_matches('.'),
-    }
 }
 
 #[cfg(test)]

@@ -52,6 +52,18 @@ impl<'p> Response<'p> {
         }
     }
 
+    /// Returns the value of the `Location` header, which is empty if there is none.
+    pub(super) fn location(&self) -> String {
+        for line in String::from_utf8_lossy(self.head.text()).lines() {
+            if let Some((name, value)) = line.split_once(':')
+                && name.eq_ignore_ascii_case("Location")
+            {
+                return value.trim().to_owned();
+            }
+        }
+        String::new()
+    }
+
     /// Whether more data could not change the result.
     fn is_decided(&self) -> bool {
         self.body.as_ref().is_some_and(|(status, search)| {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use vrrpd_proto::balancer::Target;
-use vrrpd_proto::track::{Flow, FlowProtocol};
+use vrrpd_proto::track::{Flow, FlowProtocol, ProbePath};
 
 use crate::checker::socket::peer;
 
@@ -26,7 +26,10 @@ impl Trace {
     /// Records that packets are sent from `source` to `target`.
     pub(super) fn record_flow(&self, protocol: FlowProtocol, source: Option<SocketAddr>, target: &Target) {
         if let Some(source) = source {
-            self.steps().flows.push(Flow { protocol, source, destination: peer(target) });
+            let mut steps = self.steps();
+            steps.flows.push(Flow { protocol, source, destination: peer(target) });
+            // A redirect needs another connection.
+            steps.is_connected = false;
         }
     }
 
@@ -37,6 +40,14 @@ impl Trace {
 
     pub(super) fn flows(&self) -> Vec<Flow> {
         self.steps().flows.clone()
+    }
+
+    /// Returns the addresses of the last TCP connection or UDP datagram.
+    pub(super) fn last_path(&self) -> Option<ProbePath> {
+        let flow = *self.steps().flows.last().filter(|flow| flow.protocol != FlowProtocol::Echo)?;
+        // Without the IPv6 scope, which is valid only on this host.
+        let destination = SocketAddr::new(flow.destination.ip(), flow.destination.port());
+        Some(ProbePath { source: flow.source.ip(), destination })
     }
 
     pub(super) fn is_connected(&self) -> bool {

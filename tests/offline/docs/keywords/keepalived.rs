@@ -64,6 +64,7 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("vrrp_instance", "fast_handover"),
         ("vrrp_instance", "notify_alert"),
         ("vrrp_instance", "notify_drain"),
+        ("vrrp_instance", "probe"),
         ("vrrp_instance", "reset_connections"),
         ("vrrp_script", "probe"),
         ("vrrp_script", "selects_role"),

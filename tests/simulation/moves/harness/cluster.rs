@@ -10,15 +10,15 @@ use vrrpd_control::Outcome;
 use vrrpd_control::moves::{MoveKind, MoveRequest};
 use vrrpd_control::nodes::NodeReport;
 use vrrpd_model::config::Prefix;
-use vrrpd_model::units::{IfName, Instant};
+use vrrpd_model::units::{IfName, Instant, Rank};
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::AdminState;
-use vrrpd_simulate::lan::{Interface, Lan, Machine};
+use vrrpd_simulate::lan::{Interface, Lan, Machine, Random};
 
 use self::supervisor::{RESTART_TIME, Task};
 use super::daemon::Daemon;
-use super::layout::{INSTANCE, Layout, Ranking};
+use super::layout::{CROSSED_VIP, INSTANCE, Layout, Ranking};
 use super::site::{PollFault, Site};
 use super::timeline::{Lapses, Timeline};
 use super::{FIRST, SECOND};
@@ -39,6 +39,13 @@ pub(crate) enum Interruption {
 
 impl Interruption {
     pub(crate) const ALL: [Self; 3] = [Self::Upgrade, Self::VrrpCrash, Self::Restart];
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Service {
+    Up,
+    Hung,
+    Dead,
 }
 
 /// An interruption that a test has caused.
@@ -205,6 +212,49 @@ impl Cluster {
         self.tasks.retain(|(_, of, _)| *of != node);
     }
 
+    /// Freezes the machine for `time`. Its clock continues.
+    pub(crate) fn freeze(&mut self, node: usize, time: Duration) {
+        self.note(&format!("node {node} freezes for {time:?}"));
+        self.lan.suspend(node).unwrap();
+        self.schedule(time, node, Task::Wake);
+    }
+
+    /// Sets the state of the node's service, which both its `probe` and the clients meet.
+    pub(crate) fn set_service(&mut self, node: usize, service: Service) {
+        self.note(&format!("the service of node {node} is {service:?}"));
+        for check in self.layout.checks() {
+            self.lan.set_check(node, &check, service == Service::Up).unwrap();
+        }
+        self.lan.set_probes_time_out(node, service == Service::Hung).unwrap();
+        if service == Service::Up {
+            self.site.failing.remove(&node);
+        } else {
+            self.site.failing.insert(node);
+        }
+    }
+
+    pub(crate) fn random(&mut self) -> &mut Random {
+        &mut self.lan.random
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.lan.now()
+    }
+
+    pub(crate) fn is_running(&self, node: usize) -> bool {
+        self.engine(node).is_some() && !self.lan.hosts()[node].is_stopping()
+    }
+
+    /// Returns the rank of the instance with the client probe.
+    pub(crate) fn rank(&self, node: usize) -> Rank {
+        self.engine(node).unwrap().instances().next().unwrap().election().conditions().rank
+    }
+
+    /// Returns the nodes that have the VIP of the instance which prefers the second node.
+    pub(crate) fn crossed_holders(&self) -> Vec<usize> {
+        self.lan.holders(CROSSED_VIP).iter().map(|holder| holder.host).collect()
+    }
+
     /// Applies or removes an input policy of drop, which lets only the replies to the node's own polls pass.
     pub(crate) fn set_firewall(&mut self, node: usize, drops: bool) {
         self.note(&format!("the firewall of node {node} drops: {drops}"));
@@ -243,10 +293,10 @@ impl Cluster {
         self.layout
     }
 
-    /// Returns the nodes that have any VIP.
+    /// Returns the nodes that have any VIP of the instance with the client probe, or of its sync group.
     pub(crate) fn holders(&self) -> Vec<usize> {
         let hosts = self.lan.hosts();
-        (0..hosts.len()).filter(|node| hosts[*node].addresses().next().is_some()).collect()
+        (0..hosts.len()).filter(|node| hosts[*node].addresses().any(|vip| vip != CROSSED_VIP)).collect()
     }
 
     #[track_caller]
@@ -304,7 +354,7 @@ impl Cluster {
         &self.incidents
     }
 
-    fn note(&mut self, text: &str) {
+    pub(crate) fn note(&mut self, text: &str) {
         self.trace.push(format!("{:9.2} {text}", self.lan.now().since(Instant::ZERO).as_secs_f64()));
     }
 

@@ -37,7 +37,7 @@ impl Daemon {
         Self {
             moves,
             control: Control::new(node, model),
-            probe: Probe::new(now, has_scripts),
+            probe: Probe::new(now, model),
             awaiting_vrrp: Vec::new(),
             has_scripts,
             scripts_end: now,
@@ -56,8 +56,8 @@ impl Daemon {
         self.control.set_moves(Vec::new());
     }
 
-    pub(super) fn replace_vrrp_process(&mut self, now: Instant, is_master: bool) {
-        self.probe = Probe::new(now, self.has_scripts);
+    pub(super) fn replace_vrrp_process(&mut self, now: Instant, model: &Model, is_master: bool) {
+        self.probe = Probe::new(now, model);
         if is_master {
             self.probe.record_event(now, InstanceEvent::Entered(State::Master, Reason::Start));
         }

@@ -1,6 +1,6 @@
 //! The seeded layout of a cluster, and the configuration file of each node.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use vrrpd_simulate::lan::Random;
@@ -11,6 +11,9 @@ use crate::vrrp::harness::conf::{ms, pick, secs};
 
 /// The instance with the client probe. In a sync group, `VI_1` follows it.
 pub(super) const INSTANCE: &str = "VI_0";
+/// The number of the instance that prefers the second node.
+const CROSSED: usize = 2;
+pub(super) const CROSSED_VIP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 200));
 
 /// Why the first node is MASTER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,12 +51,22 @@ pub(crate) struct Layout {
     pub(crate) is_failure_silent: bool,
     /// The nodes whose probes lack `failover`.
     pub(crate) without_word: &'static [usize],
+    /// Whether the service also listens on each node's own address.
+    pub(crate) has_own_tests: bool,
+    /// Whether other hosts than the nodes send requests.
+    pub(crate) has_clients: bool,
+    /// Whether the instances have a `probe` line.
+    is_ranked: bool,
+    /// Whether a further instance prefers the second node.
+    pub(crate) is_crossed: bool,
+    /// The timing options of the client probe.
+    timing: &'static str,
 }
 
 impl Layout {
     pub(super) fn new(seed: u64, first: u64) -> Self {
         let random = &mut Random::new(first + seed);
-        Self {
+        let mut layout = Self {
             seed,
             random_seed: random.draw(),
             nodes: pick(random, &[2, 2, 3]),
@@ -70,7 +83,38 @@ impl Layout {
             has_scripts: random.chance(250),
             is_failure_silent: random.chance(500),
             without_word: if random.chance(250) { &[SECOND] } else { &[] },
+            has_own_tests: random.chance(700),
+            has_clients: random.chance(700),
+            is_ranked: random.chance(500),
+            is_crossed: random.chance(250),
+            timing: "",
+        };
+        layout.is_ranked &= layout.preemption != Preemption::Never;
+        layout
+    }
+
+    /// Gives the nodes the lines and the timing of the shipped pairs.
+    pub(crate) fn follow_recipe(&mut self) {
+        if self.preemption == Preemption::Never {
+            self.preemption = Preemption::AtOnce;
         }
+        self.is_ranked = true;
+        self.advert_int = ms(100);
+        self.has_fast_handover = true;
+        self.has_scripts = false;
+        self.without_word = &[];
+        self.timing = " interval 1 timeout 2";
+    }
+
+    /// Returns how long the rate limit of a `probe` line delays the announcement of a second VIP.
+    pub(crate) fn announcement_delay(self) -> Duration {
+        if self.is_ranked && (self.has_group || self.is_crossed) { ms(300) } else { Duration::ZERO }
+    }
+
+    /// Returns the names of the checks of the `probe` lines.
+    pub(super) fn checks(self) -> Vec<String> {
+        let instances = [0].into_iter().chain(self.is_crossed.then_some(CROSSED)).filter(|_| self.is_ranked);
+        instances.map(|index| format!("VI_{index}/probe")).collect()
     }
 
     /// Makes the first node one that takes the VIPs from any other.
@@ -99,6 +143,9 @@ impl Layout {
         for (index, vip) in self.vips().into_iter().enumerate() {
             text += &self.instance(node, index, vip);
         }
+        if self.is_crossed {
+            text += &self.instance(node, CROSSED, CROSSED_VIP);
+        }
         if self.has_group {
             text += "vrrp_sync_group G {\ngroup {\nVI_0\nVI_1\n}\n}\n";
         }
@@ -111,9 +158,12 @@ impl Layout {
             Preemption::Delayed => "preempt_delay 5\n".to_owned(),
             Preemption::Never => "nopreempt\n".to_owned(),
         };
+        if self.is_ranked && matches!(index, 0 | CROSSED) {
+            lines += "probe tcp 127.0.0.1:80\n";
+        }
         if index == 0 {
             let word = if self.without_word.contains(&node) { "" } else { " failover" };
-            lines += &format!("client_probe http://{vip}/{word}\n");
+            lines += &format!("client_probe http://{vip}/{}{word}\n", self.timing);
             if self.has_scripts {
                 lines += "notify_master /bin/true\n";
             }
@@ -123,6 +173,7 @@ impl Layout {
         }
 
         let priorities = match self.ranking {
+            _ if index == CROSSED => [100, 150, 50],
             Ranking::Highest => [150, 100, 50],
             Ranking::Equal => [100, 100, 50],
             Ranking::PeerOnHold => [100, 150, 50],

@@ -12,8 +12,8 @@ use std::time::Duration;
 use vrrpd_control::moves::MoveKind;
 
 use self::cluster::Incident;
-pub(super) use self::cluster::{Cluster, Interruption};
-pub(super) use self::layout::{Layout, Ranking};
+pub(super) use self::cluster::{Cluster, Interruption, Service};
+pub(super) use self::layout::Layout;
 pub(super) use self::site::PollFault;
 use self::timeline::Lapses;
 use crate::vrrp::agent_faults::log;
@@ -59,7 +59,11 @@ fn check_lapses(cluster: &Cluster) {
     let found = cluster.lapses();
     let mut allowed = cluster.tolerated_lapses();
     allowed.on_none += JITTER;
-    allowed.on_two += OVERLAP;
+    allowed.on_two += OVERLAP + cluster.layout().announcement_delay();
+    // The skew time of an unserving node is almost a whole advert interval, while that of the others is over 0.4 of one.
+    if !cluster.failovers().is_empty() && !cluster.incidents().is_empty() {
+        allowed.on_none += cluster.layout().advert_int * 3 / 5;
+    }
     if found.is_within(allowed) {
         return;
     }

@@ -24,8 +24,10 @@ pub(super) enum PollResult {
 
 #[derive(Default)]
 pub(crate) struct Site {
-    /// The nodes that answer no client.
+    /// The nodes that answer no client, although their service runs.
     pub(crate) broken: BTreeSet<usize>,
+    /// The nodes whose service fails every request, also at their own address.
+    pub(crate) failing: BTreeSet<usize>,
     /// The nodes whose probes fail although clients are answered.
     pub(crate) faulty_observers: BTreeSet<usize>,
     /// The faults by the polling and the polled node.
@@ -34,7 +36,11 @@ pub(crate) struct Site {
 
 impl Site {
     pub(super) fn answers(&self, holder: usize, observer: usize) -> bool {
-        !self.broken.contains(&holder) && !self.faulty_observers.contains(&observer)
+        self.serves_clients(holder) && !self.faulty_observers.contains(&observer)
+    }
+
+    pub(crate) fn serves_clients(&self, node: usize) -> bool {
+        !self.broken.contains(&node) && !self.failing.contains(&node)
     }
 
     /// Returns the result of a poll, or `None` if the poll reaches the node `to`.

@@ -35,7 +35,9 @@ pub(crate) async fn try_probes(checks: Vec<VrrpScript>, process: ProcessSettings
         for (id, outcome) in reports {
             let result = match outcome {
                 RunOutcome::Passed => Some(Ok(())),
-                RunOutcome::Failed(reason, _) | RunOutcome::Refused(reason) => Some(Err(reason.to_string())),
+                RunOutcome::Failed(reason, _) | RunOutcome::ProbeFailed(_, reason) => {
+                    Some(Err(reason.to_string()))
+                }
                 RunOutcome::Unknown(_) | RunOutcome::Client { .. } => None,
             };
             results.extend(running.remove(&id).zip(result));

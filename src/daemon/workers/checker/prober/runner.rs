@@ -55,6 +55,7 @@ pub(super) struct Runner {
     shortage_log: LogLimit<()>,
 }
 
+#[derive(Clone)]
 struct Check {
     probes: Arc<[Probe]>,
     closing: Closing,
@@ -62,6 +63,7 @@ struct Check {
     has_failed: bool,
 }
 
+#[derive(Clone)]
 struct ClientCheck {
     check: Check,
     timeout: Duration,
@@ -141,8 +143,10 @@ impl Runner {
         self.client_probes.clear();
         for client_probe in list.client_probes() {
             let check = Check::new(&client_probe.probes, client_probe.timing.period(), &mut ports);
-            self.client_probes
-                .insert(key_of(client_probe), ClientCheck { check, timeout: client_probe.timing.timeout() });
+            let check = ClientCheck { check, timeout: client_probe.timing.timeout() };
+            let key = key_of(client_probe);
+            self.client_probes.insert(key.of_own_test(), check.clone());
+            self.client_probes.insert(key, check);
         }
 
         let is_configured =
@@ -165,7 +169,13 @@ impl Runner {
                 && let Some(ClientCheck { check, timeout }) = self.client_probes.get(&request.key)
             {
                 let run = ProbeRun::new(request.key, *timeout, now);
-                self.runs.start_client_probe(now, run, &request.select(&check.probes), check.closing);
+                self.runs.start_client_probe(
+                    now,
+                    run,
+                    &request.select(&check.probes),
+                    check.closing,
+                    request.own,
+                );
             }
         }
     }
@@ -195,7 +205,7 @@ impl Runner {
         let now = kernel::now();
         let result = match outcome {
             RunOutcome::Passed => RunResult::of_probes(now, None),
-            RunOutcome::Refused(cause) => RunResult::of_refusal(now, cause),
+            RunOutcome::ProbeFailed(kind, cause) => RunResult::of_failure(now, kind, cause),
             RunOutcome::Failed(cause, _) => RunResult::of_probes(now, Some(cause)),
             RunOutcome::Client { failure, flows } => {
                 if self.client_probes.contains_key(&run.key) {

@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 use vrrpd_model::config::{Probe, TlsClient};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::track::{ProbeKey, ProbeRun};
-use vrrpd_sys::checker::{CheckNeeds, Closing, TlsFileSource, Vips};
+use vrrpd_sys::checker::{CheckNeeds, Closing, TestAddresses, TlsFileSource, Vips};
 
 use crate::daemon::ipc::check_client::{Job, RunId, RunOutcome};
 use crate::daemon::ipc::probes::ProbeList;
@@ -66,8 +66,9 @@ impl Runs {
         run: ProbeRun,
         probes: &[Probe],
         closing: Closing,
+        own: Option<TestAddresses>,
     ) {
-        self.start(now, run, probes, Job::Client(probes.into(), run.timeout, closing));
+        self.start(now, run, probes, Job::Client(probes.into(), run.timeout, closing, own));
     }
 
     fn start(&mut self, now: Instant, run: ProbeRun, probes: &[Probe], job: Job) {

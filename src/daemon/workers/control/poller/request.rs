@@ -1,7 +1,7 @@
 //! Requests one node's report, with limits on time and memory.
 
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -41,6 +41,8 @@ pub(crate) enum RequestError {
     ForeignStatus(u16),
     #[error("vrrpd is busy or its VRRP process does not respond: HTTP status {0}")]
     Unavailable(u16),
+    #[error("its `nodes` line lacks the address from which this node polls it")]
+    NotListed,
     #[error("garbled reply: {}", visible_within(&.0.to_string(), MAX_ERROR_LEN))]
     Garbled(serde_json::Error),
 }
@@ -59,11 +61,12 @@ fn describe(error: &io::Error) -> String {
 /// it before it replies.
 pub(super) async fn request_report(
     address: SocketAddr,
+    source: Option<IpAddr>,
     has_changed: bool,
 ) -> Result<NodeReport, RequestError> {
     let mut reply = Vec::new();
     let target = if has_changed { "/v1/node?changed=1" } else { "/v1/node" };
-    let result = timeout(TIMEOUT, exchange(address, target, &mut reply)).await;
+    let result = timeout(TIMEOUT, exchange(address, source, target, &mut reply)).await;
     // A server with another protocol may also time out or reset the connection, but this reason is more helpful.
     if !reply.iter().zip(b"HTTP/").all(|(byte, expected)| byte == expected) {
         return Err(RequestError::WrongFormat("HTTP"));
@@ -77,8 +80,16 @@ pub(super) async fn request_report(
 }
 
 /// Sends the request and reads the reply into `reply`. With HTTP/1.0, that ends with the connection.
-async fn exchange(address: SocketAddr, target: &str, reply: &mut Vec<u8>) -> io::Result<()> {
+async fn exchange(
+    address: SocketAddr,
+    source: Option<IpAddr>,
+    target: &str,
+    reply: &mut Vec<u8>,
+) -> io::Result<()> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if let Some(source) = source {
+        socket.bind(SocketAddr::new(source, 0))?;
+    }
     let mut stream = socket.connect(address).await?;
     stream.write_all(format!("GET {target} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes()).await?;
     stream.take(MAX_REPLY_LEN as u64 + 1).read_to_end(reply).await.map(drop)
@@ -91,6 +102,7 @@ pub(crate) fn parse(reply: &[u8]) -> Result<NodeReport, RequestError> {
     let (status, body) = parse_http_response(reply).ok_or(RequestError::WrongFormat("HTTP"))?;
     if status != 200 {
         return Err(match serde_json::from_slice::<ErrorBody>(body) {
+            Ok(_) if status == 403 => RequestError::NotListed,
             Ok(_) => RequestError::Unavailable(status),
             Err(_) => RequestError::ForeignStatus(status),
         });
@@ -114,6 +126,7 @@ mod tests {
         let quoted = format!("{{\"schema\":\"\u{202e}{}\"}}", "x".repeat(10_000));
         for (status, body, expected) in [
             (503, error, "vrrpd is busy"),
+            (403, error, "its `nodes` line lacks"),
             (404, "<html>", "not vrrpd: HTTP status 404"),
             (200, "", "not vrrpd: the reply is not a JSON object"),
             (200, "{}", "garbled reply: missing field"),

@@ -97,6 +97,7 @@ async fn repeat_on_request(service: &ControlService, finished: &RefCell<Vec<Sock
 
 async fn poll_node(service: &ControlService, address: SocketAddr) {
     let has_changed = service.update(|cache| cache.nodes.take_announcement(address));
-    let result = request_report(address, has_changed).await.map_err(|error| error.to_string());
+    let source = service.update(|cache| cache.nodes.source_for(address));
+    let result = request_report(address, source, has_changed).await.map_err(|error| error.to_string());
     service.update(|cache| cache.nodes.record(address, result));
 }

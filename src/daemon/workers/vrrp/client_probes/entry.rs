@@ -1,18 +1,22 @@
 //! The client probe of one instance: what its next run does, and what its results show.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
+use rustc_hash::FxHashSet;
 use vrrpd_model::config::{ClientProbe, VipIndex};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::drain::ProbeReport;
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::track::{
-    ClientProbeMonitor, ClientProbeStatus, HeardMaster, PauseReason, ProbeKey, SkippedLine,
+    AnswerTally, ClientProbeMonitor, ClientProbeStatus, HeardMaster, OwnTest, PauseReason, ProbeKey,
+    ProbePath, SeenPacket, SkippedLine,
 };
 use vrrpd_proto::vrrp::{AdvertStatus, Instance, Reason};
 
 use super::destinations::{Destinations, Selection};
 use super::nat_check::CheckedRun;
+use super::own_test::{test_addresses, untestable_lines};
 use crate::daemon::ipc::probes::{ClientRunRequest, key_of};
 
 /// The first run against a new master is repeated this often and this soon, until one is answered. A command is waiting
@@ -30,6 +34,13 @@ pub(super) struct Entry {
     skipped: Vec<SkippedLine>,
     phase: Phase,
     monitor: ClientProbeMonitor,
+    acts_on_master: bool,
+    /// `None` if all lines are among `untestable`.
+    own_test: Option<OwnTest>,
+    untestable: Vec<usize>,
+    tally: AnswerTally,
+    /// When the supervisor's last request to count the clients ends.
+    tally_until: Instant,
 }
 
 /// What the next run is.
@@ -49,14 +60,17 @@ impl Entry {
         position: usize,
         engine: &Engine,
         vips: &VipIndex<'_>,
+        acts_on_master: bool,
         previous: Option<Self>,
     ) -> Self {
         let (key, timing) = (key_of(client_probe), client_probe.timing);
         let mut skipped = Vec::new();
-        let (monitor, destinations, phase) = match previous {
+        let mut own_test = None;
+        let (mut monitor, destinations, phase) = match previous {
             Some(mut previous) => {
                 if previous.key == key {
                     skipped = previous.skipped;
+                    own_test = previous.own_test;
                 } else {
                     previous.monitor.restart(now, timing);
                 }
@@ -64,16 +78,35 @@ impl Entry {
             }
             None => (ClientProbeMonitor::new(now, timing), None, Phase::Periodic),
         };
-        let destinations = Destinations::new(client_probe, engine, vips, destinations);
-        Self { key, period: timing.period(), position, destinations, skipped, phase, monitor }
+        monitor.set_acts_on_master(acts_on_master);
+        monitor.set_failover(client_probe.failover);
+
+        let own_test = own_test.unwrap_or_else(|| {
+            let mut own_test = OwnTest::new(now, timing);
+            if acts_on_master {
+                own_test.expect_stop(now);
+            }
+            own_test
+        });
+        let untestable = untestable_lines(client_probe, vips);
+        Self {
+            key,
+            period: timing.period(),
+            position,
+            destinations: Destinations::new(client_probe, engine, vips, destinations),
+            skipped,
+            phase,
+            monitor,
+            acts_on_master,
+            own_test: (untestable.len() < client_probe.probes.len()).then_some(own_test),
+            untestable,
+            tally: AnswerTally::default(),
+            tally_until: now,
+        }
     }
 
     pub(super) fn key(&self) -> ProbeKey {
         self.key
-    }
-
-    pub(super) fn set_acts_on_master(&mut self, acts_on_master: bool) {
-        self.monitor.set_acts_on_master(acts_on_master);
     }
 
     pub(super) fn resume(&mut self, now: Instant) {
@@ -99,6 +132,46 @@ impl Entry {
         if !matches!(reason, Reason::HigherPriority(..) | Reason::Group) {
             self.monitor.record_resignation(now);
         }
+        if let Some(own_test) = self.own_test.as_mut().filter(|_| self.acts_on_master) {
+            own_test.expect_stop(now);
+        }
+        self.tally_until = now;
+    }
+
+    pub(super) fn next_own_test(&self) -> Option<Instant> {
+        self.own_test.as_ref().map(OwnTest::next_run)
+    }
+
+    /// Returns the run of the own test that is due. `vips` are those of all instances.
+    pub(super) fn request_own_test(
+        &mut self,
+        now: Instant,
+        engine: &Engine,
+        vips: &FxHashSet<IpAddr>,
+    ) -> Option<ClientRunRequest> {
+        self.own_test.as_mut()?.start_run(now);
+        let own = test_addresses(self.instance(engine).ok()?.settings(), engine.view().interfaces(), vips);
+        Some(ClientRunRequest::new(self.key, self.untestable.iter().copied()).for_own_test(own))
+    }
+
+    /// Keeps the own test current `until` that time, and counts the `packets` at the paths that have `failed`.
+    pub(super) fn watch(
+        &mut self,
+        now: Instant,
+        until: Instant,
+        failed: &[ProbePath],
+        packets: &[SeenPacket],
+        engine: &Engine,
+    ) {
+        if let Some(own_test) = &mut self.own_test {
+            own_test.require(now, until.since(now));
+        }
+        if self.tally_until <= now {
+            self.tally = AnswerTally::default();
+        }
+        let is_own = |address| engine.view().interfaces().holding(address).is_some();
+        self.tally.record(now, failed, packets, is_own);
+        self.tally_until = until;
     }
 
     /// Discards the results, because another node has become MASTER or is about to.
@@ -164,6 +237,13 @@ impl Entry {
     }
 
     pub(super) fn record_run(&mut self, now: Instant, engine: &Engine, checked: &CheckedRun) {
+        if checked.key != self.key {
+            if let Some(own_test) = &mut self.own_test {
+                own_test.record(&checked.run);
+            }
+            return;
+        }
+
         let master = match self.reachable_master(now, engine) {
             Ok(master) => master,
             Err(reason) => return self.pause(now, reason),
@@ -174,7 +254,15 @@ impl Entry {
         }
 
         if let Some(destination) = checked.redirected {
-            return self.monitor.record_translated(now, master, &checked.run, destination);
+            return self.monitor.record_inconclusive(
+                now,
+                master,
+                &checked.run,
+                PauseReason::Translated(destination),
+            );
+        }
+        if let Some(own_test) = &mut self.own_test {
+            own_test.record_probe(now, &checked.run);
         }
         self.monitor.record(now, master, &checked.run);
         if checked.run.failure.is_none() {
@@ -221,6 +309,8 @@ impl Entry {
     pub(super) fn status(&self, now: Instant, instance: &Instance) -> ClientProbeStatus {
         ClientProbeStatus {
             skipped: self.skipped.clone(),
+            own_test: self.own_test.as_ref().map(|own_test| own_test.status(now)),
+            answers_clients: now < self.tally_until && self.tally.answers_most(),
             ..self.monitor.status(now, heard_master(now, instance))
         }
     }

@@ -2,14 +2,18 @@
 //!
 //! This only reads the engine's state. With `failover`, the master's supervisor acts on the results.
 
+mod client_watch;
 mod destinations;
 mod entry;
 mod nat_check;
+mod own_test;
 mod schedule;
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_control::moves::ServiceWatch;
 use vrrpd_model::config::VipIndex;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::drain::ProbeReport;
@@ -18,6 +22,7 @@ use vrrpd_proto::track::{ClientProbeStatus, ClientRun, ProbeKey};
 use vrrpd_proto::vrrp::{Instance, State};
 use vrrpd_sys::kernel;
 
+use self::client_watch::ClientWatch;
 use self::entry::Entry;
 pub(super) use self::nat_check::CheckedRun;
 use self::nat_check::NatCheck;
@@ -34,8 +39,12 @@ const FIRST_RUN_SPACING: Duration = Duration::from_millis(1);
 #[derive(Default)]
 pub(super) struct ClientProbes {
     entries: FxHashMap<InstanceId, Entry>,
+    /// The instance of each client probe and own test.
     instances: FxHashMap<ProbeKey, InstanceId>,
     schedule: Schedule,
+    own_tests: Schedule,
+    vips: FxHashSet<IpAddr>,
+    clients: ClientWatch,
     /// The instances whose master has changed. They are not in the schedule.
     with_new_master: Vec<InstanceId>,
     nat_check: NatCheck,
@@ -48,12 +57,16 @@ impl ClientProbes {
         let mut previous = std::mem::take(&mut self.entries);
         self.instances.clear();
         self.schedule = Schedule::default();
+        self.own_tests = Schedule::default();
         let model = engine.model();
+        self.clients.configure(model);
         if model.client_probes.is_empty() {
             return;
         }
 
         let vips = VipIndex::new(model);
+        let addresses = model.instances.iter().flat_map(|instance| instance.all_addresses());
+        self.vips = addresses.map(|vip| vip.prefix.address()).collect();
         let configured: FxHashMap<_, _> =
             model.client_probes.iter().map(|one| (&one.instance, one)).collect();
         let acting = model.instances_that_act_on_master();
@@ -62,18 +75,25 @@ impl ClientProbes {
         let mut scheduled = 0;
         for (position, (id, instance)) in engine.ids().zip(engine.instances()).enumerate() {
             let Some(client_probe) = configured.get(&model.instances[position].name) else { continue };
-            let mut entry = Entry::new(now, client_probe, position, engine, &vips, previous.remove(&id));
-            entry.set_acts_on_master(acting.contains(&client_probe.instance));
+            let acts_on_master = acting.contains(&client_probe.instance);
+            let mut entry =
+                Entry::new(now, client_probe, position, engine, &vips, acts_on_master, previous.remove(&id));
             if instance.is_master() {
                 entry.record_own_vips(now);
             }
             self.instances.insert(entry.key(), id);
-            self.entries.insert(id, entry);
+            self.instances.insert(entry.key().of_own_test(), id);
+
+            // The runs are spread over the interval, so that they do not overflow the listen queue of a shared server.
+            let first_run = now + client_probe.timing.period() / count * scheduled;
+            scheduled += 1;
             if !self.with_new_master.contains(&id) {
-                // The runs are spread over the interval, so that they do not overflow the listen queue of a shared server.
-                self.schedule.set(id, now + client_probe.timing.period() / count * scheduled);
-                scheduled += 1;
+                self.schedule.set(id, first_run);
             }
+            if let Some(at) = entry.next_own_test() {
+                self.own_tests.set(id, at.max(first_run));
+            }
+            self.entries.insert(id, entry);
         }
     }
 
@@ -139,19 +159,53 @@ impl ClientProbes {
         }
     }
 
+    /// Keeps the own tests of these instances current, and counts their clients, for [`ServiceWatch::DURATION`].
+    pub(super) fn watch(&mut self, now: Instant, engine: &Engine, watches: &[ServiceWatch]) {
+        let until = now + ServiceWatch::DURATION;
+        let counts_clients = watches.iter().any(|watch| !watch.failed.is_empty());
+        let packets = if counts_clients { self.clients.read(until) } else { Vec::new() };
+
+        let watches: FxHashMap<&String, &ServiceWatch> =
+            watches.iter().map(|watch| (&watch.instance, watch)).collect();
+        for (id, instance) in engine.ids().zip(engine.instances()) {
+            if let Some(watch) = watches.get(&instance.settings().name)
+                && let Some(entry) = self.entries.get_mut(&id)
+            {
+                entry.watch(now, until, &watch.failed, &packets, engine);
+                self.schedule_own_test(id);
+            }
+        }
+    }
+
+    fn schedule_own_test(&mut self, id: InstanceId) {
+        if let Some(at) = self.entries.get(&id).and_then(Entry::next_own_test) {
+            self.own_tests.set(id, at);
+        }
+    }
+
     /// Returns when to call [`Self::take_due`].
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.schedule.deadline()
+        Instant::earliest(&[self.schedule.deadline(), self.own_tests.deadline(), self.clients.deadline()])
     }
 
     /// Returns the runs that the checker process must start now.
     pub(super) fn take_due(&mut self, now: Instant, engine: &Engine) -> Vec<ClientRunRequest> {
+        if self.clients.deadline().is_some_and(|until| until <= now) {
+            self.clients.close();
+        }
+
         let mut requests = Vec::new();
         for _ in 0..MAX_RUNS_PER_REQUEST {
             let Some(id) = self.schedule.take_due(now) else { break };
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             requests.extend(entry.request_run(now, engine));
             self.schedule.set(id, now + entry.time_to_next_run());
+        }
+        for _ in requests.len()..MAX_RUNS_PER_REQUEST {
+            let Some(id) = self.own_tests.take_due(now) else { break };
+            let Some(entry) = self.entries.get_mut(&id) else { continue };
+            requests.extend(entry.request_own_test(now, engine, &self.vips));
+            self.schedule_own_test(id);
         }
         requests
     }
@@ -169,8 +223,10 @@ impl ClientProbes {
     pub(super) fn record_runs(&mut self, now: Instant, engine: &Engine, runs: Vec<CheckedRun>) {
         for checked in runs {
             // A reload may have removed the probe.
-            if let Some(entry) = self.instances.get(&checked.key).and_then(|id| self.entries.get_mut(id)) {
+            let Some(&id) = self.instances.get(&checked.key) else { continue };
+            if let Some(entry) = self.entries.get_mut(&id) {
                 entry.record_run(now, engine, &checked);
+                self.schedule_own_test(id);
             }
         }
     }

@@ -12,6 +12,7 @@ use vrrpd_model::units::IfName;
 
 use super::*;
 use crate::checker::probe_set::test_support::{endpoint, http, probe_set, run};
+use crate::checker::probe_set::{ProbeSet, ProbeTls, TestAddresses};
 use crate::checker::test_support::{LONG, SHORT, TlsServer, server};
 
 #[test]
@@ -26,8 +27,8 @@ fn host_header_and_tls_name_follow_the_url_or_the_host_option() {
     ] {
         let probe =
             HttpProbe { host: option.map(str::to_owned), ..http(ProbeEndpoint { host: target, port }) };
-        assert_eq!(host(&probe), header);
-        assert_eq!(without_port(header), name);
+        assert_eq!(probe.host_header(), header);
+        assert_eq!(HttpProbe::without_port(header), name);
     }
 }
 
@@ -144,4 +145,62 @@ async fn a_missing_ca_file_is_an_error_only_until_it_has_been_loaded() {
     assert_eq!(set.run(LONG).await, Ok(()));
     fs::remove_file(&ca_file).unwrap();
     assert_eq!(set.run(LONG).await, Ok(()));
+}
+
+/// Starts a server that answers one request with a redirect to `location`, after checking its `Host` header.
+async fn redirecting(host: &'static str, location: String) -> ProbeEndpoint {
+    let (target, _) = server(move |mut stream| async move {
+        let mut request = [0; 1024];
+        let length = stream.read(&mut request).await.unwrap();
+        assert!(String::from_utf8_lossy(&request[..length]).contains(&format!("Host: {host}")));
+        let response = format!("HTTP/1.1 301 Moved\r\nlocation: {location}\r\nContent-Length: 0\r\n\r\n");
+        stream.write_all(response.as_bytes()).await.unwrap();
+    })
+    .await;
+    endpoint(&target)
+}
+
+async fn run_as_client(set: ProbeSet) -> String {
+    set.run_as_client(LONG)
+        .await
+        .unwrap()
+        .map_or("ok".to_owned(), |failure| format!("{:?}: {}", failure.kind, failure.text))
+}
+
+fn client(probes: &[Probe]) -> ProbeSet {
+    ProbeSet::of_client(probes, Closing::Normal, &mut ProbeTls::default())
+}
+
+#[tokio::test]
+async fn an_own_test_follows_three_redirects_to_its_own_service_also_over_tls() {
+    let server = TlsServer::start(&["-servername", "a.example", "-servername_fatal"]).await;
+    for (count, expected) in [(3, "ok"), (4, "Redirect: http://192.0.2.100:")] {
+        let mut location = format!("https://a.example:{}/", server.target.port);
+        let mut port = 0;
+        for _ in 0..count {
+            port = redirecting("a.example", location).await.port;
+            location = format!("http://a.example:{port}/");
+        }
+
+        let vip = ProbeEndpoint { host: IpAddr::from([192, 0, 2, 100]).into(), port };
+        let probe = Probe::Http(HttpProbe { host: Some("a.example".to_owned()), ..http(vip) });
+        let own = TestAddresses { ipv4: [127, 0, 0, 1].into(), ipv6: "::1".parse().unwrap() };
+        let result = run_as_client(client(&[probe]).as_own_test(own)).await;
+        assert!(result.starts_with(expected), "{result}");
+    }
+}
+
+#[tokio::test]
+async fn a_redirect_to_another_host_is_named_without_its_query_and_hides_no_failure() {
+    let elsewhere =
+        async || http(redirecting("127.0.0.1", "https://b.example/login?token=1".to_owned()).await);
+    let result = run_as_client(client(&[Probe::Http(elsewhere().await)])).await;
+    assert!(
+        result.starts_with("Redirect") && result.contains("redirects to https://b.example/login;"),
+        "{result}"
+    );
+
+    let exact = Probe::Http(HttpProbe { status: 200..=200, ..elsewhere().await });
+    let result = run_as_client(client(&[Probe::Http(elsewhere().await), exact])).await;
+    assert!(result.starts_with("Response") && result.ends_with("returned 301"), "{result}");
 }

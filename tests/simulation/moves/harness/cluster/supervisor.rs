@@ -6,6 +6,7 @@ use std::time::Duration;
 use vrrpd_control::Outcome;
 use vrrpd_control::moves::Step;
 use vrrpd_control::nodes::{GroupObservation, SwitchoverAnswer};
+use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Engine, OperatorAction, OperatorCommand};
 use vrrpd_proto::track::FailureKind;
 use vrrpd_simulate::lan::HostState;
@@ -27,6 +28,7 @@ pub(super) enum Task {
     Start,
     Upgrade,
     Respawn,
+    Wake,
     Poll,
     /// The poll of this node times out.
     GiveUpPoll(usize),
@@ -43,18 +45,25 @@ impl Cluster {
             self.daemons[node].record_event(now, event);
         }
 
-        while let Some(index) = self.tasks.iter().position(|(at, ..)| *at <= now) {
+        while let Some(index) = self.tasks.iter().position(|task| self.is_due(task)) {
             let (_, node, task) = self.tasks.remove(index);
             self.perform(node, task);
         }
         for node in 0..self.daemons.len() {
             self.advance_probe(node);
             let host = &self.lan.hosts()[node];
-            if !host.is_stopping() && !matches!(host.state(), HostState::Off | HostState::Stopped) {
+            if !host.is_stopping()
+                && !matches!(host.state(), HostState::Off | HostState::Stopped | HostState::Suspended)
+            {
                 self.advance_moves(node);
             }
         }
         self.note_log();
+    }
+
+    fn is_due(&self, (at, node, task): &(Instant, usize, Task)) -> bool {
+        let is_frozen = self.lan.hosts()[*node].state() == HostState::Suspended;
+        *at <= self.lan.now() && (!is_frozen || matches!(task, Task::Wake))
     }
 
     pub(super) fn schedule(&mut self, delay: Duration, node: usize, task: Task) {
@@ -94,10 +103,11 @@ impl Cluster {
                 self.tasks.retain(|(_, of, task)| *of != node || !matches!(task, Task::Observe(..)));
                 self.kill_vrrp_process(node);
             }
+            Task::Wake => self.lan.wake(node).unwrap(),
             Task::Respawn => {
                 self.lan.respawn_worker(node).unwrap();
                 let is_master = self.engine(node).unwrap().instances().next().unwrap().is_master();
-                self.daemons[node].replace_vrrp_process(now, is_master);
+                self.daemons[node].replace_vrrp_process(now, self.lan.hosts()[node].model(), is_master);
             }
             Task::Poll => {
                 self.poll(node);
@@ -128,9 +138,22 @@ impl Cluster {
             None => Some(FailureKind::Silent),
             Some(holder) if self.daemons[holder].runs_script(now) => Some(FailureKind::Refused),
             Some(holder) if self.site.answers(holder, node) => None,
-            Some(_) if self.layout.is_failure_silent => Some(FailureKind::Silent),
-            Some(_) => Some(FailureKind::Refused),
+            Some(holder)
+                if self.site.broken.contains(&holder) || self.site.faulty_observers.contains(&node) =>
+            {
+                Some(if self.layout.is_failure_silent { FailureKind::Silent } else { FailureKind::Refused })
+            }
+            Some(_) => Some(self.service_failure()),
         };
+        let own_failure = if self.layout.has_own_tests {
+            self.site.failing.contains(&node).then(|| self.service_failure())
+        } else {
+            Some(FailureKind::Refused)
+        };
+        self.daemons[node].probe.advance_own_test(now, own_failure);
+        self.daemons[node].probe.answers_clients =
+            self.layout.has_clients && !self.site.broken.contains(&node);
+
         let engine = self.lan.hosts()[node].engine().unwrap();
         self.daemons[node].probe.advance(now, engine.instances().next().unwrap(), failure);
 
@@ -138,6 +161,10 @@ impl Cluster {
             let report = self.daemons[node].probe.report(engine.ids().next().unwrap());
             self.lan.report_client_probes(node, vec![report]).unwrap();
         }
+    }
+
+    fn service_failure(&self) -> FailureKind {
+        if self.layout.is_failure_silent { FailureKind::Slow } else { FailureKind::Response }
     }
 
     fn advance_moves(&mut self, node: usize) {
@@ -171,6 +198,9 @@ impl Cluster {
                 }
             }
             Step::RunProbes(_) => self.daemons[node].probe.run_now(self.lan.now()),
+            Step::Watch(_) => self.daemons[node].probe.watch(self.lan.now()),
+            // No client awaits the reply to a change of rank.
+            Step::Refuse(0, _) | Step::Reply(0, _) => {}
             Step::Publish(moves) => self.daemons[node].control.set_moves(moves),
             Step::Refuse(id, outcome) | Step::Reply(id, outcome) => {
                 self.note(&format!("node {node} replies {outcome:?}"));
@@ -249,6 +279,7 @@ impl Cluster {
     fn request_report(&mut self, node: usize, peer: usize) -> PollResult {
         match self.site.intercept(node, peer, &mut self.lan.random) {
             Some(result) => result,
+            None if self.lan.hosts()[peer].state() == HostState::Suspended => PollResult::Silent,
             None if self.engine(peer).is_none() => PollResult::Refused,
             None => PollResult::Report(self.report(peer).into()),
         }

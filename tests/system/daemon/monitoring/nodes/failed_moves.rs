@@ -111,9 +111,13 @@ fn a_command_with_nothing_to_change_fails_while_clients_get_no_answer() {
     let node = &pair.nodes[0];
 
     assert_verification(node, &[ON, &["--for", "5s"]].concat(), "verified");
-    servers[0].respond_with(UNHEALTHY);
+    // The own test does not show this fault.
+    node.host().output(
+        "nft add table inet block ; add chain inet block in { type filter hook input priority 0 ; } ; \
+         add rule inet block in iifname eth0 tcp dport 80 reject with tcp reset",
+    );
     pair.wait_for_holder(1);
-    wait_for_status(&pair.site, node, ERROR);
+    wait_for_status(&pair.site, node, "connection refused");
     assert_run(node, OFF, 1, &["lb1 is MASTER, but the client probe from lb2 fails"]);
 
     // With both services broken, there is no good state that an undo could restore.
@@ -124,7 +128,7 @@ fn a_command_with_nothing_to_change_fails_while_clients_get_no_answer() {
     assert_run(node, OFF, 1, &["run `vrrpd maintenance on --release web` on this node"]);
     assert_verification(node, OFF, "failed");
 
-    servers[0].respond_with(HEALTHY);
+    node.host().output("nft delete table inet block");
     assert_verification(node, OFF, "verified");
     pair.assert_served_by(1);
 }

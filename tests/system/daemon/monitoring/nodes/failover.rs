@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::client_probes::wait_for_status;
 use super::pair::{
-    BACK, FAST_PROBE, Fault, Pair, SERVED_BY_LB1, SERVED_BY_LB2, assert_run, fast_configuration, instance,
+    BACK, FAST_PROBE, Fault, OFF, ON, Pair, SERVED_BY_LB1, SERVED_BY_LB2, assert_run, fast_configuration,
+    instance,
 };
-use super::server::{HEALTHY, UNHEALTHY};
+use super::server::{Client, HEALTHY, UNHEALTHY};
 use super::site::{LIMIT, Site};
 use crate::harness::cli::run_command;
 
@@ -15,7 +16,7 @@ const OBSERVATION: Duration = Duration::from_secs(5);
 /// Less than the 30 s for which a new master may be starting its service.
 const ROUND_TRIP_LIMIT: Duration = Duration::from_secs(25);
 const COMPLETE: &str = "Automatic switchover complete";
-const SUSPENDED: &str = "does not switch over by itself";
+const SUSPENDED: &str = "postpones trial moves";
 
 fn configuration(site: &Site, number: usize) -> String {
     fast_configuration(site, number, &format!("{FAST_PROBE} failover"))
@@ -38,14 +39,14 @@ fn assert_fails_over(pair: &Pair, count: usize, error: &str) {
 
     let cause = format!("the client probe from lb2 failed: http://10.0.0.100/ {error}");
     node.assert_logged(&format!("(web) switching over, because {cause}"), 1);
-    assert_run(node, &["status", "--check"], 1, &["switchover_hold web", &cause]);
+    assert_run(node, &["status", "--check"], 1, &["switchover_hold web", "unserving", &cause]);
     wait_for_status(&pair.site, node, "run `vrrpd switchover --back web`");
     assert_run(node, &["why", "web"], 0, &["this node switched over by itself", &cause]);
     assert_switchovers_in_metrics(pair, count);
 }
 
 #[test]
-fn an_outage_of_the_master_ends_by_itself_twice_and_then_no_more() {
+fn an_outage_of_the_master_ends_by_itself_each_time() {
     let pair = Pair::start_with(configuration);
     let servers = pair.serve_both(None);
     let node = &pair.nodes[0];
@@ -62,11 +63,84 @@ fn an_outage_of_the_master_ends_by_itself_twice_and_then_no_more() {
     assert_fails_over(&pair, 2, "returned 503");
     servers[0].respond_with(HEALTHY);
     assert_run(node, BACK, 0, &[SERVED_BY_LB1]);
-    assert_run(node, &["status", "--check"], 1, &["failover_suspended web", "2 automatic switchovers"]);
+    assert_run(node, &["status", "--check"], 0, &[]);
 
+    servers[0].respond_with("HTTP/1.0 500 Error\r\n\r\n");
+    assert_fails_over(&pair, 3, "returned 500");
+    wait_for_status(&pair.site, &pair.nodes[1], "lb1 is unserving");
+    assert_run(&pair.nodes[1], ON, 1, &["lb1 is unserving", "Nothing was changed"]);
+}
+
+#[test]
+fn a_failure_behind_all_nodes_moves_nothing() {
+    let pair = Pair::start_with(configuration);
+    let servers = pair.serve_both(None);
+    pair.wait_for_own_tests();
+    for server in &servers {
+        server.respond_with(UNHEALTHY);
+    }
+
+    pair.nodes[0].wait_for_log("but this node keeps the VIP: no backup passes its own test");
+    for node in &pair.nodes {
+        wait_for_status(&pair.site, node, "all nodes fail");
+    }
+    assert_eq!(pair.releases(), [0, 0]);
+
+    servers[1].respond_with(HEALTHY);
+    pair.assert_served_by(2);
+}
+
+#[test]
+fn a_master_that_answers_other_hosts_keeps_the_vip_and_names_the_observer() {
+    let pair = Pair::start_with(configuration);
+    pair.serve_both(None);
+    pair.wait_for_own_tests();
+    pair.nodes[1].host().output(
+        "nft add table inet site ; add chain inet site out { type filter hook output priority 0 ; } ; \
+         add rule inet site out oifname eth0 tcp dport 80 drop",
+    );
+
+    let is_answered = || Client::connect(&pair.site).is_some_and(|mut client| client.is_answered());
+    pair.site.lab.wait(LIMIT, "lb1 keeps the VIP", || {
+        assert!(is_answered());
+        pair.nodes[0].count_log("keeps the VIP: it passes its own test, and answers other hosts") > 0
+    });
+    for node in &pair.nodes {
+        wait_for_status(&pair.site, node, "answers other hosts on lb1, but not the client probe from lb2");
+        assert_run(node, &["status", "--check"], 1, &[]);
+    }
+    assert_eq!(pair.releases(), [0, 0]);
+}
+
+#[test]
+fn a_redirect_to_another_host_moves_nothing_and_raises_no_alarm() {
+    let pair = Pair::start_with(configuration);
+    let servers = pair.serve_both(None);
+    servers[0]
+        .respond_with("HTTP/1.0 302 Found\r\nLocation: https://login.example/start?token=secret\r\n\r\n");
+
+    wait_for_status(&pair.site, &pair.nodes[1], "redirects to https://login.example/start; probe that URL");
+    pair.assert_stays_on(1, OBSERVATION);
+    for node in &pair.nodes {
+        assert_run(node, &["status", "--check"], 0, &[]);
+        assert!(!run_command(node, &["status"]).1.contains("verified by"));
+    }
+}
+
+#[test]
+fn without_nodes_maintenance_ends_only_after_the_own_test_and_is_unverified() {
+    let pair = Pair::start_with(|site, number| site.unpolled_configuration(number, "", FAST_PROBE));
+    let servers = [1, 2].map(|number| pair.serve(number, None));
+    let node = &pair.nodes[0];
+    assert_run(&pair.nodes[1], &["wait", "web", "verified"], 0, &[]);
+    assert_run(node, ON, 0, &[]);
+    assert_run(node, OFF, 0, &["unverified"]);
+    pair.assert_served_by(1);
+
+    assert_run(node, ON, 0, &[]);
     servers[0].respond_with(UNHEALTHY);
-    node.wait_for_log("but this node keeps the VIP: this node has started 2 automatic switchovers");
-    assert_eq!(pair.releases(), [2, 2]);
+    assert_run(node, OFF, 1, &["this node fails its own test", "returned 503"]);
+    pair.assert_served_by(2);
 }
 
 #[test]
@@ -81,7 +155,7 @@ fn without_the_word_a_failing_probe_moves_nothing() {
 }
 
 /// Makes lb2 drop the replies to its probe as well as the requests of clients, and asserts that the VIP moves there
-/// and back.
+/// and back. No client shows that lb1 answers, and the own test of lb2 has never passed.
 #[track_caller]
 fn assert_round_trip(pair: &Pair) {
     pair.serve_both(Some(Fault::ClosedPort));
@@ -99,8 +173,8 @@ fn assert_round_trip(pair: &Pair) {
 #[track_caller]
 fn assert_one_round_trip(pair: &Pair) {
     assert_round_trip(pair);
-    pair.nodes[0].wait_for_log("but this node keeps the VIP: the last automatic switchover");
-    wait_for_status(&pair.site, &pair.nodes[1], SUSPENDED);
+    pair.nodes[0].wait_for_log("but this node keeps the VIP: the last trial move has not helped");
+    wait_for_status(&pair.site, &pair.nodes[1], "web is unserving on this node");
     assert_eq!(pair.releases(), [1, 1]);
 }
 

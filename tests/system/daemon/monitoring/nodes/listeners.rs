@@ -1,8 +1,9 @@
-//! A `metrics` listener at which the other nodes cannot poll a node.
+//! The listener at which the other nodes poll a node, with and without a `metrics` line.
 
 use std::net::TcpListener;
 
 use super::site::{LIMIT, Site};
+use crate::daemon::monitoring::metrics::get;
 use crate::harness::cli::run_command;
 use crate::harness::node::{Node, Program};
 
@@ -28,7 +29,7 @@ fn both_nodes_name_a_copied_address() {
     let backup = site.start(2, &correct.replace("metrics 10.1.0.2", "metrics 10.1.0.1"));
 
     wait_for_status(&backup, "The `metrics` address 10.1.0.1 is not on this host");
-    let action = "the `metrics` line there has 10.1.0.2:9165, and that its firewall allows TCP port 9165";
+    let action = "it listens at 10.1.0.2:9165 (`ss -ltn`), and that its firewall allows TCP port 9165";
     wait_for_status(&master, action);
     assert!(!status(&master).contains("no problems"), "{}", status(&master));
     wait_for_status(&master, "no_standby (instance web)");
@@ -62,4 +63,33 @@ fn a_listener_moves_to_the_unspecified_address_and_back_and_waits_for_its_port()
         site.lab.wait(LIMIT, "the master polls the backup", || run_command(&master, &["nodes"]).0 == Some(0));
     }
     backup.assert_logged("cannot listen for status requests", 1);
+}
+
+#[test]
+fn without_metrics_a_node_answers_only_the_listed_nodes() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::with_other_hosts(2, 1);
+    let configuration = |number| site.configuration(number, "", "").replace("@vrrpd metrics", "# metrics");
+    let occupied = site.lab.host(2).namespace().inside(|| TcpListener::bind("10.1.0.2:9165")).unwrap();
+    let nodes = [1, 2].map(|number| site.start(number, &configuration(number)));
+    wait_for_status(&nodes[1], "Cannot open the `nodes` listener at 10.1.0.2:9165");
+    assert_eq!(run_command(&nodes[1], &["status", "--check"]).0, Some(1));
+
+    drop(occupied);
+    for node in &nodes {
+        wait_for_status(node, "OK, no problems");
+        wait_for_status(node, "with lb2 as standby");
+    }
+    let unlisted = site.lab.host(3);
+    for path in ["/", "/metrics", "/v1/node", "/v1/nodes"] {
+        assert!(get(unlisted.namespace(), "10.1.0.1:9165", path).0.contains(" 403 "), "{path}");
+    }
+
+    nodes[0].write_configuration(&site.configuration(1, "", ""));
+    assert_eq!(run_command(&nodes[0], &["reload"]).0, Some(0));
+    site.lab.wait(LIMIT, "`metrics` opens the port", || {
+        get(unlisted.namespace(), "10.1.0.1:9165", "/metrics").0.contains(" 200 ")
+    });
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::client_probes::wait_for_status;
 use super::server::{Client, Server};
 use super::site::{LIMIT, Site, VIP};
+use crate::daemon::monitoring::metrics::get;
 use crate::harness::cli::run_command;
 use crate::harness::node::Node;
 
@@ -72,6 +73,19 @@ impl Pair {
     #[track_caller]
     pub(super) fn wait_for_verified_lb1(&self) {
         wait_for_status(&self.site, &self.nodes[1], SERVED_BY_LB1);
+    }
+
+    /// Waits until both nodes have passed their own tests, whose failures count only from then on.
+    #[track_caller]
+    pub(super) fn wait_for_own_tests(&self) {
+        for number in [1, 2] {
+            let report = || {
+                get(self.site.lab.host(number).namespace(), &format!("10.1.0.{number}:9165"), "/v1/node").1
+            };
+            self.site
+                .lab
+                .wait(LIMIT, "the own test passes", || report().contains(r#""own_test":{"state":"passing""#));
+        }
     }
 
     fn is_only_holder(&self, number: usize) -> bool {

@@ -104,9 +104,9 @@ fn nodes_are_polled_only_while_the_line_is_configured() {
         node.signal(Signal::SIGHUP);
         site.lab.wait(LIMIT, "the reload is complete", || node.count_log("Reload complete") > reloads);
     };
-    reload(&with_nodes(&base, "10.1.0.1:9165 10.0.0.254:1"));
+    reload(&with_nodes(&base, "10.0.0.1:9165 10.0.0.254:1"));
     site.lab.wait(LIMIT, "the first node is polled", || polls(&first) > 0);
-    reload(&with_nodes(&base, "10.1.0.1:9165 10.0.0.254:2"));
+    reload(&with_nodes(&base, "10.0.0.1:9165 10.0.0.254:2"));
     site.lab.wait(LIMIT, "the second node is polled", || polls(&second) > 0);
     let before = polls(&first);
     site.lab.wait(LIMIT, "the second node is polled again", || polls(&second) > 1);

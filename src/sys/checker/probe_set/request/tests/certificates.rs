@@ -215,7 +215,14 @@ async fn the_trust_store_decides_whether_clients_need_a_cross_signed_certificate
 
         let probe = HttpProbe { tls: true, ..http(endpoint(&server.target)) };
         let (deadline, trace) = (Deadline::after(LONG), Trace::default());
-        let result = fetch(&probe, Some(&cache), Purpose::Client, Closing::Normal, deadline, &trace).await;
+        let request = Request {
+            tls: Some(&cache),
+            purpose: Purpose::Client,
+            closing: Closing::Normal,
+            deadline,
+            trace: &trace,
+        };
+        let result = request.fetch(&probe, probe.endpoint.host.clone()).await;
         assert_eq!(result.is_ok(), is_new_ca_trusted, "{result:?}");
     }
 }

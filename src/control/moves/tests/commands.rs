@@ -7,8 +7,8 @@ use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Instant, Vrid};
 use vrrpd_proto::engine::{Failback, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
 
-use super::takeover::{STUCK_TIMEOUT, TAKEOVER_TIMEOUT};
-use super::{MoveRequest, Moves, POLL_TIMEOUT, Step};
+use crate::moves::takeover::{STUCK_TIMEOUT, TAKEOVER_TIMEOUT};
+use crate::moves::{MoveRequest, Moves, POLL_TIMEOUT, Step};
 use crate::nodes::{PeerNames, Progress, SwitchoverAnswer, SwitchoverQuery};
 
 const SWITCHOVER: OperatorAction = OperatorAction::SwitchOver { release: false };
@@ -119,7 +119,7 @@ fn a_maintenance_ends_unless_the_control_process_refuses() {
 
 #[test]
 fn the_end_of_a_maintenance_waits_for_the_checks() {
-    for (recovery, end, is_executed) in [(10, 10, true), (40, 30, false)] {
+    for (recovery, end, is_executed) in [(10, 10, true), (40, 32, false)] {
         let mut node = Node::new(true, LEAVE, None);
         let step = node.answer_all(|elapsed| {
             if elapsed.as_secs() < recovery {
