@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits
-//! client outages, broken connections, failures and hiccups, the largest configurations, busy hosts, scripts, load
+//! the scorecard, client outages, broken connections, failures and hiccups, the largest configurations, busy hosts, scripts, load
 //! balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
@@ -24,6 +24,7 @@ mod pair;
 mod probes;
 mod reaction;
 mod rounds;
+mod scorecard;
 mod scripts;
 mod sessions;
 mod steady;
@@ -41,7 +42,8 @@ use vrrpd_test_support::keepalived;
 use crate::connections::{accept_rate, failover, long, many};
 use crate::rounds::ROUNDS;
 
-const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
+const USAGE: &str = "usage: cargo bench --bench performance -- [quick | scorecard [ipv6] [EVENT...] | \
+    outage [variants] [ROUNDS] | \
     connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | connections long | \
     accept_rate [ROUNDS] | failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
@@ -51,6 +53,7 @@ const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [
 /// The benchmarks of the documentation, each with its arguments. They are run when none is named, with fewer rounds
 /// than on their own, so that they take less than two hours.
 const ALL: &[&str] = &[
+    "scorecard",
     "outage",
     "outage variants",
     "connections",
@@ -81,6 +84,8 @@ fn main() -> ExitCode {
     bench_main("performance", |arguments| match arguments {
         [] => run_all(ALL),
         ["quick"] => run_all(QUICK),
+        ["scorecard", arguments @ ..] => scorecard::run(arguments),
+        [scorecard::TRIAL, scenario] => scorecard::trial_main(scenario),
         ["outage", "variants", rounds @ ..] => outage::run_variants(number_or(rounds, 1)?),
         ["outage", rounds @ ..] => outage::run(number_or(rounds, 3)?),
         [outage::TRIAL, scenario] => outage::trial_main(scenario),

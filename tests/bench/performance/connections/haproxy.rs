@@ -37,7 +37,7 @@ impl Drop for Haproxy {
     }
 }
 
-pub(super) fn path() -> io::Result<PathBuf> {
+pub(crate) fn path() -> io::Result<PathBuf> {
     find("haproxy").ok_or_else(|| io::Error::other("haproxy is not in PATH; run: apt-get install haproxy"))
 }
 

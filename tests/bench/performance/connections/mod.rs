@@ -14,7 +14,7 @@ mod chart;
 mod cluster;
 mod configuration;
 pub(crate) mod failover;
-mod haproxy;
+pub(crate) mod haproxy;
 pub(crate) mod long;
 pub(crate) mod many;
 mod report;
@@ -73,7 +73,7 @@ fn measure(scenarios: &[Scenario], moves: usize) -> io::Result<Vec<Series>> {
     Ok(results.into_iter().map(|series| series.into_inner().expect("no worker has panicked")).collect())
 }
 
-fn concurrent_labs(default: usize) -> io::Result<usize> {
+pub(crate) fn concurrent_labs(default: usize) -> io::Result<usize> {
     let Ok(labs) = std::env::var("LABS") else { return Ok(default) };
     let invalid = |_| io::Error::other(format!("LABS is `{labs}`; set it to a positive number"));
     labs.parse().map(NonZeroUsize::get).map_err(invalid)

@@ -3,6 +3,7 @@
 //! "Master" and "backup" always name the roles that the nodes have before the event.
 
 pub(crate) mod configuration;
+pub(crate) mod fault;
 pub(crate) mod lab;
 pub(crate) mod process;
 pub(crate) mod timeline;

@@ -1,21 +1,16 @@
 //! Causes an event on the master, and undoes a hiccup.
 
 use std::io;
-use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
 use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use super::scenario::{Event, Scenario};
 use crate::pair::Node;
+use crate::pair::fault::{HOLDING_QUEUE, PASSING_QUEUE, fill_queue, frame_filter, shape_port, signal};
 use crate::pair::lab::Lab;
-
-/// The frames for a paused virtual machine wait in its tap device. These arguments of `tbf` imitate that.
-const HOLDING_QUEUE: &str = "rate 8bit burst 1600";
-const PASSING_QUEUE: &str = "rate 10gbit burst 1000000";
 
 pub(super) struct Fault<'a> {
     lab: &'a Lab,
@@ -67,18 +62,8 @@ impl<'a> Fault<'a> {
     }
 
     fn shape_frames_for_master(&self, limits: &str) -> io::Result<()> {
-        self.lab.on_master_port(|port| {
-            let arguments = format!("qdisc replace dev {port} root tbf {limits} limit 1000000");
-            crate::run(Command::new("tc").args(arguments.split(' ')))
-        })?;
-
-        // Two frames use up the tokens of a slow queue, and wake a fast one. A broadcast needs no ARP.
-        let filler = self.lab.client().inside(|| UdpSocket::bind((self.lab.client().address(), 0)))?;
-        filler.set_broadcast(true)?;
-        for _ in 0..2 {
-            filler.send_to(&[0; 1400], (Ipv4Addr::BROADCAST, 9))?;
-        }
-        Ok(())
+        self.lab.on_master_port(|port| shape_port(port, limits))?;
+        fill_queue(self.lab.client())
     }
 
     fn host_processes(&self) -> Vec<Pid> {
@@ -105,13 +90,6 @@ impl<'a> Fault<'a> {
     }
 }
 
-/// Returns rules that drop all frames from a switch port, because the kernel behind it is not paused.
-fn frame_filter(port: &str) -> String {
-    format!(
-        "table netdev pause {{ chain frames {{ type filter hook ingress device {port} priority 0; drop; }}; }}"
-    )
-}
-
 /// Returns rules that drop adverts for `duration`. The kernel's timeout is more precise than a second run of `nft`.
 ///
 /// The hook precedes every socket and VMAC, and the sender gets no error, as if the switch had lost the advert.
@@ -127,15 +105,4 @@ fn advert_filter(duration: Duration) -> String {
              }}
          }}"
     )
-}
-
-fn signal(processes: &[Pid], signal: Signal) -> io::Result<()> {
-    for &pid in processes {
-        match kill(pid, signal) {
-            // A health check may have exited since the processes were listed.
-            Ok(()) | Err(Errno::ESRCH) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    Ok(())
 }
