@@ -35,6 +35,13 @@ table inet filter {
 """
 
 
+def commands_in(page, heading):
+    """Returns the code blocks in a section of a page."""
+    sections = re.split(r"^##+ ", page.read_text(), flags=re.MULTILINE)
+    (section,) = [section for section in sections if section.startswith(heading)]
+    return [textwrap.dedent(block) for block in re.findall(r"```sh\n(.*?) *```", section, flags=re.DOTALL)]
+
+
 @dataclass
 class Example:
     name: str
@@ -53,10 +60,7 @@ class Example:
         return REPOSITORY / "examples" / f"{self.name}-pair"
 
     def commands(self, heading):
-        """Returns the code blocks in a section of the README."""
-        sections = re.split(r"^## ", (self.directory / "README.md").read_text(), flags=re.MULTILINE)
-        (section,) = [section for section in sections if section.startswith(heading)]
-        return [textwrap.dedent(block) for block in re.findall(r"```sh\n(.*?) *```", section, flags=re.DOTALL)]
+        return commands_in(self.directory / "README.md", heading)
 
     def inline_command(self, start):
         match = re.search(f"`({re.escape(start)}[^`]*)`", (self.directory / "README.md").read_text())
@@ -112,6 +116,9 @@ class PairNode(Balancer):
         # Prometheus runs on the host.
         self.node.run(f"""cd {DIRECTORY}; sed -i '/^NODES=/s/"$/ {HOST}"/' *.sh
             sed -i '/^define NODES/s/ }}/, {HOST} }}/' nftables.nft""")
+
+    def enable_metrics(self):
+        self.run_in_copy(self.example.inline_command("sed -i '/@vrrpd nodes/a"))
 
     def run_in_copy(self, commands):
         # In a list with `&&`, a failure does not end the shell.
@@ -215,7 +222,10 @@ def booted_pair(example, nodes, firewalls=("nftables", "ufw")):
 
 
 @contextlib.contextmanager
-def running_pair(example, nodes, firewalls=("nftables", "ufw")):
+def running_pair(example, nodes, firewalls=("nftables", "ufw"), has_metrics=False):
     with booted_pair(example, nodes, firewalls) as pair:
+        if has_metrics:
+            for node in pair.nodes:
+                node.enable_metrics()
         pair.set_up()
         yield pair

@@ -54,7 +54,8 @@ def crash(pair):
 
 def haproxy_pair(nodes):
     targets = [node.ipv4.replace("/24", ":9165") for node in nodes]
-    with running_pair(HAPROXY, nodes, firewalls=("nftables", "firewalld")) as pair, prometheus(targets):
+    firewalls = ("nftables", "firewalld")
+    with running_pair(HAPROXY, nodes, firewalls, has_metrics=True) as pair, prometheus(targets):
         wait_until_scraped(2)
         for event in patch_both, reboot_with_idle_connection, restart_daemons, upgrade_both, add_vip:
             pair.expect_no_failure(event)

@@ -79,7 +79,7 @@ def signalled_service(pair, signal):
     service = pair.example.service
     pair.master.run(f"systemctl kill --signal {signal} {service}")
     yield
-    # The restart of vrrpd saves the 30 s of the check's `rise`.
+    # The restart of vrrpd saves the 30 s in which the node is recovering.
     pair.master.run(f"systemctl kill --signal CONT {service} || true; systemctl reset-failed")
     pair.master.run(f"systemctl restart {service}; systemctl restart vrrpd")
 
@@ -110,7 +110,7 @@ def master_loses_backends(pair):
 
 
 def switch_back(pair):
-    # The restart resets the limit on automatic switchovers, and the check's `rise`.
+    # The restart saves the 30 s in which a node is recovering. It remains unserving.
     pair.master.run("systemctl restart vrrpd")
     pair.master.wait("verified")
     pair.master.run(f"vrrpd switchover --back {pair.example.instance}")

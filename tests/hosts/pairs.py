@@ -15,7 +15,7 @@ from functools import partial
 
 import pair_events as events
 from dns_load import resolves_over_udp
-from example_pair import BACKENDS, CONFIGURATION, DIRECTORY, DNS, HAPROXY, NGINX, VIPS, booted_pair, running_pair
+from example_pair import BACKENDS, CONFIGURATION, DIRECTORY, DNS, HAPROXY, NGINX, booted_pair, commands_in, running_pair
 from load import longest_outage
 from machine import REPOSITORY, VIP, expect, host, main, wait_for
 from manual import from_manual
@@ -28,8 +28,9 @@ ROUNDS = int(os.environ.get("ROUNDS", "3"))
 # In seconds: the limits that the READMEs state.
 FAILURE_LIMIT = 0.6
 PROBE_LIMIT = 10
-# The commit with the files that the README of the HAProxy pair converts.
-VRRP_2_FILES = "0757ba81"
+# The releases whose files the changelog converts.
+VERSION_1_2 = "0757ba81"
+VERSION_2_0 = "27faaa65"
 
 
 def outage_of(pair, failure, needs_backend=False):
@@ -72,7 +73,7 @@ def sample(example, nodes):
 
 def playbook(example, nodes):
     targets = [node.ipv4.replace("/24", ":9165") for node in nodes]
-    with running_pair(example, nodes) as pair, prometheus(targets):
+    with running_pair(example, nodes, has_metrics=True) as pair, prometheus(targets):
         wait_until_scraped(2)
         pair.expect_no_failure(Playbook(pair).patch)
         expect("the playbook fires no alert", fired_alerts(), [])
@@ -96,6 +97,10 @@ def planned_events(example, nodes):
             expect(f"no TCP connection breaks in {hiccup.__name__}", broken, {})
 
 
+def log(node):
+    return node.run("journalctl --unit vrrpd --output cat")
+
+
 def failures(example, nodes):
     with running_pair(example, nodes) as pair:
         for failure in events.power_loss, events.pulled_cable, events.service_crash, events.service_hang:
@@ -103,14 +108,11 @@ def failures(example, nodes):
             expect(f"{failure.__name__} is short ({outage:.2f} s)", outage <= FAILURE_LIMIT, True)
         expect_probe_ends_outage(pair, events.firewall_drops_clients)
 
-        def lose_all_backends():
-            with events.host_rule(f"ip daddr {{ {', '.join(BACKENDS)} }} drop"):
-                wait_for("the switchover has been undone", lambda: "failover_suspended" in pair.master.problems())
-                pair.master.wait("master")
-
-        port = 53 if example is DNS else 80
-        outage = longest_outage(lose_all_backends, {vip: partial(accepts, vip, port) for vip in VIPS})
-        expect(f"without any backend, the VIPs stay on a node ({outage:.2f} s)", outage <= FAILURE_LIMIT, True)
+        takeovers = log(pair.backup).count("Entering MASTER STATE")
+        with events.host_rule(f"ip daddr {{ {', '.join(BACKENDS)} }} drop"):
+            wait_for("the own tests are compared", lambda: "no backup passes its own test" in log(pair.master))
+        pair.wait_until_answered()
+        expect("without any backend, the VIPs do not move", log(pair.backup).count("Entering MASTER STATE"), takeovers)
 
 
 def accepts(address, port, source=""):
@@ -127,22 +129,18 @@ def variants(example, nodes):
         for node in pair.nodes:
             node.run("sysctl net.ipv6.conf.all.disable_ipv6=1")
             node.run_in_copy(example.inline_command("sed -i /VIP6/d"))
-            node.run_in_copy(r"sed -i 's/^\(.ADVERT_INT=\).*/\11/; s/^\(.CHECK_INTERVAL=\).*/\12/; "
-                             r"s/^\(.CHECK_RISE=\).*/\115/' keepalived.conf")
+            node.run_in_copy(example.inline_command("sed -i 's/advert_int"))
         pair.set_up()
         pair.expect_no_failure(events.restart_daemons, vips=[VIP])
 
-        # keepalived 2.2 needs the default timing, but $KEEPALIVED must run the file as it is shipped.
-        keepalived = os.environ.get("KEEPALIVED")
         for node in pair.nodes:
-            node.run("systemctl stop vrrpd")
-            if keepalived:
-                node.node.copy(keepalived, "/usr/sbin/keepalived")
-                node.node.copy(example.directory / "keepalived.conf", CONFIGURATION)
-                node.run("sysctl net.ipv6.conf.all.disable_ipv6=0")
-            node.run("systemd-run /usr/sbin/keepalived --dont-fork")
+            node.run("systemctl stop vrrpd; sysctl net.ipv6.conf.all.disable_ipv6=0")
+            node.node.copy(example.directory / "keepalived.conf", CONFIGURATION)
+            if "KEEPALIVED" in os.environ:
+                node.node.copy(os.environ["KEEPALIVED"], "/usr/sbin/keepalived")
+            node.run("systemd-run --unit peer /usr/sbin/keepalived --dont-fork")
         pair.master.node.wait_for(f"ip -o address show dev eth0 to {VIP} | grep .")
-        pair.master.run(f"systemctl stop {example.service}")
+        pair.master.run("systemctl stop peer")
         pair.backup.node.wait_for(f"ip -o address show dev eth0 to {VIP} | grep .")
         wait_for("the VIP answers after keepalived's failover", lambda: example.reaches_backend(VIP))
 
@@ -153,7 +151,7 @@ def interrupted_playbook(nodes):
 
 
 def haproxy_details(nodes):
-    with running_pair(HAPROXY, nodes) as pair:
+    with running_pair(HAPROXY, nodes, has_metrics=True) as pair:
         pair.master.run("sed -i 's/policy drop/policy accept/' /etc/nftables.conf; nft -f /etc/nftables.conf")
         reachable = [accepts("192.0.2.1", 9165, source) for source in ("", BACKENDS[0])]
         expect("with a policy of accept, only the listed sources reach the metrics", reachable, [True, False])
@@ -183,28 +181,45 @@ def add_ipv6_instance(pair):
     expect("the new VIP answers", pair.example.answers("2001:db8::101"), True)
 
 
-def conversion(nodes):
+def set_up_released_files(pair, commit):
+    def git(*arguments):
+        return subprocess.check_output(["git", "-C", pair.example.directory, *arguments], text=True)
+
+    for name in git("ls-tree", "--name-only", commit).split():
+        file = pair.example.directory / name
+        if file.is_file() and not file.is_symlink():
+            for node in pair.nodes:
+                node.node.write(f"{DIRECTORY}/{name}", git("show", f"{commit}:./{name}"))
+    pair.set_up()
+
+
+def conversion(example, nodes):
+    with booted_pair(example, nodes) as pair:
+        set_up_released_files(pair, VERSION_2_0)
+        pair.expect_no_failure(convert)
+        pair.expect_no_failure(events.restart_daemons)
+
+
+def conversion_from_vrrp_2(nodes):
     with booted_pair(HAPROXY, nodes) as pair:
-        for node in pair.nodes:
-            for name in "keepalived.conf", "haproxy.cfg", "nftables.nft", "ufw.sh":
-                source = f"{VRRP_2_FILES}:examples/haproxy-pair/{name}"
-                text = subprocess.check_output(["git", "-C", REPOSITORY, "show", source], text=True)
-                node.node.write(f"{DIRECTORY}/{name}", text)
-        pair.set_up()
+        set_up_released_files(pair, VERSION_1_2)
         pair.expect_no_failure(convert, vips=[VIP])
         pair.expect_no_failure(events.restart_daemons)
 
 
 def convert(pair):
-    begin, install, end = HAPROXY.commands("Converting a pair")
+    begin, install, end = commands_in(REPOSITORY / "docs/CHANGELOG.md", "Converting the files of a pair")
+    if pair.example is not HAPROXY:
+        install = install.splitlines()[0]
+
     pair.backup.run(begin)
     for node in pair.backup, pair.master:
         node.copy_example()
         node.run_in_copy(install)
-    pair.backup.run_in_copy("sh ufw.sh")
-    pair.master.run_in_copy("cp nftables.nft /etc/nftables-haproxy-pair.nft && nft -f /etc/nftables.conf")
-    for node in pair.nodes:
-        wait_for("the check passes", lambda node=node: "check_failed" not in node.problems())
+    if pair.example is HAPROXY:
+        pair.backup.run_in_copy("sh ufw.sh")
+        pair.master.run_in_copy("cp nftables.nft /etc/nftables-haproxy-pair.nft && nft -f /etc/nftables.conf")
+    wait_for("lb1 has its priority", lambda: "MASTER 250" in pair.backup.run("vrrpd nodes || true"))
     pair.backup.run(end)
 
 
@@ -216,8 +231,8 @@ def for_each_example(function):
 
 
 def test(work, vrrpd):
-    scenarios = [interrupted_playbook, haproxy_details, conversion]
-    for function in sample, playbook, planned_events, failures, variants:
+    scenarios = [interrupted_playbook, haproxy_details, conversion_from_vrrp_2]
+    for function in sample, playbook, planned_events, failures, variants, conversion:
         scenarios.extend(for_each_example(function))
     host("ip address add 2001:db8::fe/64 dev lan nodad")
     run_scenarios(select_scenarios(scenarios), work, partial(Node, vrrpd=vrrpd), node_count=2)
