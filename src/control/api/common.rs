@@ -117,8 +117,8 @@ pub struct AdminStatus {
     pub until: Option<Timestamp>,
     /// Whether a reboot ends the administrative state.
     pub until_boot: bool,
-    /// Whether vrrpd has set the state by itself, so that `by` names no user.
-    #[serde(skip)]
+    /// Whether the node is unserving, so that `by` names no user. Omitted if false.
+    #[serde(rename = "automatic", default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_automatic: bool,
 }
 

@@ -40,7 +40,9 @@ pub(super) fn explains_verdict(
     let remedy = match verdict {
         VipVerdict::SplitBrain if covers(problem, Code::SplitBrain) => VerdictRemedy::Dropped,
         VipVerdict::NoStandby if covers(problem, Code::NoStandby) => VerdictRemedy::Dropped,
-        VipVerdict::NoStandby if !is_master && (is_failure || code == Code::Maintenance) => {
+        VipVerdict::NoStandby
+            if !is_master && (is_failure || matches!(code, Code::Maintenance | Code::SwitchoverHold)) =>
+        {
             VerdictRemedy::Dropped
         }
         VipVerdict::NoMaster if is_critical && matches!(code, Code::ConfigMismatch | Code::VipMissing) => {

@@ -161,7 +161,9 @@ impl Failover {
             return Some(format!("{peer} is verifying a move"));
         }
         let of_tests = match outage.comparison {
-            Comparison::BackupsFail => Some("no backup passes its own test".to_owned()),
+            Comparison::BackupsFail => {
+                Some("no backup passes its own test, the same request at its own address".to_owned())
+            }
             Comparison::ObserverFails => Some("it passes its own test, and answers other hosts".to_owned()),
             Comparison::MasterFails => None,
             Comparison::Pending | Comparison::Inconclusive => self.obstacle_to_trial(now, observed, outage),

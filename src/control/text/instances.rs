@@ -115,6 +115,9 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
         }
         // The note on the administrative state has the reason.
         Some(ReportedRank::Unserving) => {}
+        Some(ReportedRank::Recovering) => {
+            notes.push("recovering, until the probe has passed for 30 s".to_owned());
+        }
         Some(rank) => notes.push(rank.to_string()),
     }
     notes.extend(admin::notes(instance));

@@ -41,6 +41,7 @@ fn assert_fails_over(pair: &Pair, count: usize, error: &str) {
     node.assert_logged(&format!("(web) switching over, because {cause}"), 1);
     assert_run(node, &["status", "--check"], 1, &["switchover_hold web", "unserving", &cause]);
     wait_for_status(&pair.site, node, "run `vrrpd switchover --back web`");
+    assert_run(node, &["status"], 0, &["unserving since", "Effect:  web has no standby"]);
     assert_run(node, &["why", "web"], 0, &["this node switched over by itself", &cause]);
     assert_switchovers_in_metrics(pair, count);
 }
