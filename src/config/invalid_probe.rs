@@ -97,6 +97,11 @@ pub enum InvalidProbe {
          spaces needs quotes"
     )]
     UnknownOption(String),
+    /// A word after the text of `send` is not an option.
+    #[error(
+        "unexpected argument after the text of `send`; a text with spaces needs quotes, and the reply follows `expect`"
+    )]
+    AfterSend,
     /// An option has no value, or an empty one.
     #[error("`{0}` needs a value")]
     NoValue(String),
@@ -108,8 +113,8 @@ pub enum InvalidProbe {
     Surplus(String),
     /// A word in a `client_probe` line is neither an argument nor an option.
     #[error(
-        "unexpected argument `{0}`; the options are `interval`, `timeout`, `fall` and `failover`, and after a URL \
-         also `status`, `host`, `contains` and `ca_file`"
+        "unexpected argument `{0}`; the options are `interval`, `timeout`, `fall` and `failover`, after `tcp` \
+         also `send` and `expect`, and after a URL also `status`, `host`, `contains` and `ca_file`"
     )]
     UnknownClientOption(String),
     /// The `interval` or `timeout` of a `client_probe` is malformed or out of range.

@@ -1,7 +1,7 @@
 //! Lints for the `client_probe` lines of a `vrrp_instance`.
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::config::{InstanceVip, Model, Probe, ProbeHost, VipIndex, VrrpInstance};
+use vrrpd_model::config::{ExchangeProbe, InstanceVip, Model, Probe, ProbeHost, VipIndex, VrrpInstance};
 
 use super::Finding;
 
@@ -54,7 +54,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 fn harm_of(probe: &Probe) -> Option<&'static str> {
     const SSH: u16 = 22;
     const MYSQL: u16 = 3306;
-    let Probe::Tcp(endpoint) = probe else { return None };
+    let (Probe::Tcp(endpoint) | Probe::Exchange(ExchangeProbe { endpoint, send: None, .. })) = probe else {
+        return None;
+    };
     match endpoint.port {
         SSH => Some(
             "makes sshd log every run, and fail2ban can then ban this node; probe the service that clients use, or use \

@@ -93,7 +93,7 @@ fn of_probe(probe: &Probe) -> Vec<Destination> {
     let request = match probe {
         Probe::Ping(_) => Request::Ping,
         Probe::Http(http) => http_request(http.tls, &http.path),
-        Probe::Tcp(_) | Probe::Dns(_) => Request::Other,
+        Probe::Tcp(_) | Probe::Exchange(_) | Probe::Dns(_) => Request::Other,
     };
     let port = probe.endpoint().map(|endpoint| endpoint.port);
     let addresses = probe.hosts().iter().filter_map(|host| host.addresses().first());

@@ -47,7 +47,7 @@ impl TlsReader {
 pub(crate) fn ca_files<'p>(probes: impl Iterator<Item = &'p Probe>) -> Vec<TlsClient> {
     let paths = probes.filter_map(|probe| match probe {
         Probe::Http(http) => http.ca_file.as_ref(),
-        Probe::Tcp(_) | Probe::Dns(_) | Probe::Ping(_) => None,
+        Probe::Tcp(_) | Probe::Exchange(_) | Probe::Dns(_) | Probe::Ping(_) => None,
     });
     let paths: BTreeSet<&String> = paths.collect();
     paths.into_iter().map(|path| TlsClient { ca: Some(path.clone()), ..TlsClient::default() }).collect()

@@ -55,7 +55,7 @@ pub use model::{Model, Statics};
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
-pub use probe::{DnsProbe, HttpProbe, PingProbe, Probe, ProbeEndpoint, ProbeHost};
+pub use probe::{DnsProbe, ExchangeProbe, HttpProbe, PingProbe, Probe, ProbeEndpoint, ProbeHost};
 pub use process::{Place, ProcessOptions, Scheduling, TimedCommand};
 pub use role_checks::RoleChecks;
 pub use route::{

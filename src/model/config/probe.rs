@@ -16,7 +16,7 @@ use crate::units::IfName;
 /// [`Probe::line`] includes them. Both forms are escaped for logs and terminals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Probe {
-    /// `tcp ADDRESS:PORT`: succeeds if the connection is accepted.
+    /// `tcp ADDRESS:PORT`: succeeds if the connection is accepted. A client probe also needs it to stay open.
     Tcp(ProbeEndpoint),
     /// `http://` or `https://`: succeeds if the response is the expected one.
     Http(HttpProbe),
@@ -24,6 +24,19 @@ pub enum Probe {
     Dns(DnsProbe),
     /// `ping`: succeeds if any of the addresses answers an ICMP echo request.
     Ping(PingProbe),
+    /// `tcp ADDRESS:PORT` with `send` or `expect`.
+    Exchange(ExchangeProbe),
+}
+
+/// A `tcp` probe that sends a text, waits for one, or does both. Neither text is empty.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ExchangeProbe {
+    /// The server to connect to.
+    pub endpoint: ProbeEndpoint,
+    /// `send`: the request, which may contain a password.
+    pub send: Option<String>,
+    /// `expect`: a text that must occur in the first 64 KiB of the reply.
+    pub expect: Option<String>,
 }
 
 /// The destination of a probe. It never needs a resolver.
@@ -93,6 +106,7 @@ impl Probe {
     pub fn endpoint(&self) -> Option<&ProbeEndpoint> {
         match self {
             Self::Tcp(endpoint)
+            | Self::Exchange(ExchangeProbe { endpoint, .. })
             | Self::Http(HttpProbe { endpoint, .. })
             | Self::Dns(DnsProbe { endpoint, .. }) => Some(endpoint),
             Self::Ping(_) => None,
@@ -103,6 +117,7 @@ impl Probe {
     pub fn hosts(&self) -> &[ProbeHost] {
         match self {
             Self::Tcp(endpoint)
+            | Self::Exchange(ExchangeProbe { endpoint, .. })
             | Self::Http(HttpProbe { endpoint, .. })
             | Self::Dns(DnsProbe { endpoint, .. }) => std::slice::from_ref(&endpoint.host),
             Self::Ping(ping) => &ping.hosts,
@@ -134,6 +149,14 @@ impl Probe {
     fn redacted_line(&self) -> Redacted {
         match self {
             Self::Http(http) => self.name().map(|url| format!("{url}{}", visible(&http.options()))),
+            Self::Exchange(exchange) => {
+                let option = |name, text: &Option<String>| {
+                    text.as_ref()
+                        .map_or(String::new(), |text| format!(" {name} {}", visible(&format!("{text:?}"))))
+                };
+                let (send, expect) = (option("send", &exchange.send), option("expect", &exchange.expect));
+                Redacted::new(&format!("{self}{expect}"), &format!("{self}{send}{expect}"))
+            }
             _ => self.name(),
         }
     }
@@ -143,7 +166,7 @@ impl Probe {
         Self::redacted_summary(probes).reveal().to_owned()
     }
 
-    /// Like [`Self::summary`], with the queries marked as secret.
+    /// Like [`Self::summary`], with the queries and the texts of `send` marked as secret.
     pub fn redacted_summary(probes: &[Self]) -> Redacted {
         let mut lines = Vec::new();
         for probe in probes {
@@ -247,7 +270,9 @@ impl From<IpAddr> for ProbeHost {
 impl fmt::Display for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Tcp(endpoint) => write!(f, "tcp {endpoint}"),
+            Self::Tcp(endpoint) | Self::Exchange(ExchangeProbe { endpoint, .. }) => {
+                write!(f, "tcp {endpoint}")
+            }
             Self::Http(http) => http.fmt(f),
             Self::Dns(dns) => dns.fmt(f),
             Self::Ping(ping) => ping.fmt(f),

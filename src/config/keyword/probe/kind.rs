@@ -1,11 +1,11 @@
 //! Selects the kind of a probe by its first argument.
 
-use vrrpd_model::config::{Probe, ProbeEndpoint};
+use vrrpd_model::config::Probe;
 use vrrpd_model::text::nearest;
 
 use super::arguments::{Arguments, mistyped};
-use super::endpoint::{self, Written};
-use super::{dns, http, ping};
+use super::endpoint;
+use super::{dns, http, ping, tcp};
 use crate::invalid_probe::InvalidProbe;
 use crate::keyword::cut_value;
 use crate::keyword::line::{Line, Rejected};
@@ -32,7 +32,7 @@ pub(super) fn parse_arguments(arguments: &mut Arguments, line: &Line<'_, '_>) ->
     let kind = arguments.required("`tcp`, `dns`, `ping` or a URL")?;
     let probe = match (&*kind, http::split_scheme(&kind)) {
         (_, Some((tls, rest))) => Probe::Http(http::parse(&kind, tls, rest, arguments, line.context)?),
-        ("tcp", _) => Probe::Tcp(tcp(arguments)?),
+        ("tcp", _) => tcp::parse(arguments)?,
         ("dns", _) => Probe::Dns(dns::parse(arguments)?),
         ("ping", _) => Probe::Ping(ping::parse(arguments)?),
         (other, _) => {
@@ -42,22 +42,6 @@ pub(super) fn parse_arguments(arguments: &mut Arguments, line: &Line<'_, '_>) ->
     };
     arguments.finish()?;
     Ok(probe)
-}
-
-/// Parses the argument of `tcp`.
-fn tcp(arguments: &mut Arguments) -> Result<ProbeEndpoint, Rejected> {
-    let word = arguments.required("ADDRESS:PORT after `tcp`")?;
-    let written = Written::split(&word, &word);
-    if written.is_bare_ipv6() {
-        return Err(written.without_brackets());
-    }
-    let host = written.reachable_host()?;
-    let Some(port) = written.port()? else {
-        // `virtual_server` and `real_server` separate the port with a space.
-        let suggestion = arguments.peek().and_then(endpoint::port).map(|port| format!("{}:{port}", &*word));
-        return Err(mistyped(&word, InvalidProbe::NoPort(word.to_string()), suggestion));
-    };
-    Ok(ProbeEndpoint { host, port })
 }
 
 /// Guesses what was meant by an invalid first argument. `next` is the argument after it.

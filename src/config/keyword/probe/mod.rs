@@ -11,6 +11,7 @@ mod endpoint;
 mod http;
 mod kind;
 mod ping;
+mod tcp;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,6 @@ pub(super) use self::client::parse as parse_client_probe;
 pub(super) use self::kind::parse;
 
 /// The syntax of the line, for the documentation.
-pub(super) const USAGE: &str = "tcp <address>:<port>|http[s]://<address>[:<port>]/<path> [status <code>[-<code>]] \
-    [host <name>] [contains <text>] [ca_file <path>]|dns <address>[:<port>] <name> [<type>]|ping <address> ... \
-    [dev <interface>]";
+pub(super) const USAGE: &str = "tcp <address>:<port> [send <text>] [expect <text>]|http[s]://<address>[:<port>]/<path> \
+    [status <code>[-<code>]] [host <name>] [contains <text>] [ca_file <path>]|dns <address>[:<port>] <name> [<type>]|\
+    ping <address> ... [dev <interface>]";

@@ -1,6 +1,7 @@
 //! Tests of `probe`: every form is accepted, every mistake is fatal, and the `script` beside it is not validated.
 
 use vrrpd_model::config::{HttpProbe, Probe};
+use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::client_options::ClientOptions;
 use crate::tests::{VALID, on_fake_host, reading, request};
@@ -40,6 +41,8 @@ fn a_probe_is_displayed_as_it_is_written() {
         "tcp localhost:65535",
         "tcp [::1]:80",
         "tcp [fe80::1%eth0]:22",
+        r#"tcp 127.0.0.1:6379 send "PING\r\n" expect "+PONG""#,
+        r#"tcp 127.0.0.1:25 expect "220 ""#,
         "http://127.0.0.1:8080/health",
         "http://localhost/a?b=c&d=$e%25",
         "http://[2001:db8::1]/ status 301",
@@ -160,6 +163,10 @@ const MISTAKES: &[(&str, &str, Option<&str>)] = &[
     ("tcp 0.0.0.0:80", "a single host", Some("localhost")),
     ("tcp [fe80::1]:80", "needs an interface", None),
     ("tcp [2001:db8::1%eth0]:80", "not a link-local", None),
+    ("tcp 127.0.0.1:80 expcet a", "unexpected argument `expcet`", Some("expect")),
+    ("tcp 127.0.0.1:80 expect a expect b", "given twice", None),
+    ("tcp 127.0.0.1:80 send \"\"", "needs a value", None),
+    ("tcp 127.0.0.1:80 send AUTH s3cret", "after the text of `send`", None),
     ("tcp 127.0.0.1:80 timeout 2", "unexpected argument `timeout`", None),
     ("tcp 127.0.0.1:80 \"a", "a quote is not closed", None),
     ("http://", "expected an IP address", None),
@@ -457,4 +464,12 @@ fn the_errors_about_failover_are_public_even_after_a_url() {
         let messages: String = reading.diagnostics().map(|one| one.public_message()).collect();
         assert!(messages.contains(expected) && !messages.contains("hunter2"), "{messages}");
     }
+}
+
+#[test]
+fn the_text_of_send_has_any_bytes_and_is_secret() {
+    let parsed = probes(&file(r#"probe tcp 127.0.0.1:5432 send "\x00\xd2s3cret" expect R"#));
+    let [Probe::Exchange(exchange)] = &parsed[..] else { panic!("{parsed:?}") };
+    assert_eq!(*bytes_of(exchange.send.as_ref().unwrap()), *b"\x00\xd2s3cret");
+    assert_eq!(Probe::redacted_summary(&parsed).to_string(), r#"probe tcp 127.0.0.1:5432 expect "R""#);
 }

@@ -84,6 +84,10 @@ pub(in crate::checker) enum Cause {
     Redirect(String),
     /// The HTTP body lacks the `contains` text. `is_truncated` means that the search ended at its size limit.
     TextMissing { status: u16, is_truncated: bool },
+    /// The server has closed or reset the connection without sending a byte.
+    ClosedAtOnce,
+    /// The server's reply lacks the text of `expect`.
+    OtherReply,
     /// The deadline has passed while the probe waited for `missing`.
     Timeout { missing: &'static str, after: Duration },
     /// The only response to a DNS query came from this address instead of the queried one.
@@ -104,9 +108,11 @@ impl Cause {
             Self::Error(ProbeError::Host(_) | ProbeError::Shortage(_) | ProbeError::NoSource(_)) => {
                 FailureKind::Local
             }
-            Self::Status(_) | Self::TextMissing { .. } | Self::Error(ProbeError::DnsResponse(_)) => {
-                FailureKind::Response
-            }
+            Self::Status(_)
+            | Self::TextMissing { .. }
+            | Self::ClosedAtOnce
+            | Self::OtherReply
+            | Self::Error(ProbeError::DnsResponse(_)) => FailureKind::Response,
             Self::Redirect(_) => FailureKind::Redirect,
             Self::WrongSource(_) => FailureKind::WrongSource,
             Self::Timeout { .. } if matches!(probe, Probe::Dns(_)) => FailureKind::SilentDns,
@@ -124,6 +130,8 @@ impl Cause {
             Self::PerAddress(failures) => failures.iter().any(|(_, cause)| cause.is_shortage()),
             Self::Status(_)
             | Self::Redirect(_)
+            | Self::ClosedAtOnce
+            | Self::OtherReply
             | Self::TextMissing { .. }
             | Self::Timeout { .. }
             | Self::WrongSource(_) => false,
@@ -138,6 +146,8 @@ impl Cause {
             Self::Error(_)
             | Self::Status(_)
             | Self::Redirect(_)
+            | Self::ClosedAtOnce
+            | Self::OtherReply
             | Self::TextMissing { .. }
             | Self::WrongSource(_) => false,
         }
@@ -190,6 +200,10 @@ impl fmt::Display for Cause {
                 let limit = TextSearch::LIMIT / 1024;
                 write!(f, "returned {status}, but the first {limit} KiB do not contain the expected text")
             }
+            Self::ClosedAtOnce => f.write_str(
+                "the server closed the connection without a reply, as a proxy without backends does",
+            ),
+            Self::OtherReply => f.write_str("the reply lacks the text of `expect`"),
             Self::Timeout { missing, after } => {
                 write!(f, "timed out (no {missing} in {} s)", after.as_secs_f64())
             }

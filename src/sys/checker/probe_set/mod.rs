@@ -7,6 +7,7 @@ mod closing;
 mod connection;
 mod contexts;
 mod echo;
+mod exchange;
 mod failure;
 mod lookup;
 mod redirect;
@@ -21,7 +22,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesOrdered;
-use vrrpd_model::config::{DnsProbe, Probe, ProbeEndpoint};
+use vrrpd_model::config::{DnsProbe, ExchangeProbe, Probe, ProbeEndpoint};
 use vrrpd_proto::track::{ClientFailure, FailureKind, Flow};
 
 pub use self::addresses::TestAddresses;
@@ -46,7 +47,7 @@ pub struct ProbeSet {
 enum Purpose {
     /// That a service runs. Another node often has the same certificate, so a failover would not cure a defect.
     Check,
-    /// That clients are served, which they are not if they reject the certificate.
+    /// That clients are served, which they are not if they reject the certificate, or a proxy closes each connection.
     Client,
 }
 
@@ -147,7 +148,12 @@ impl Entry {
         trace.clear();
         let result = match &self.probe {
             Probe::Tcp(endpoint) => {
-                connection::open(&self.destination(endpoint), closing, deadline, trace).await.map(drop)
+                let plain = ExchangeProbe { endpoint: self.destination(endpoint), send: None, expect: None };
+                exchange::run(&plain, purpose, closing, deadline, trace).await
+            }
+            Probe::Exchange(probe) => {
+                let probe = ExchangeProbe { endpoint: self.destination(&probe.endpoint), ..probe.clone() };
+                exchange::run(&probe, purpose, closing, deadline, trace).await
             }
             Probe::Http(http) => {
                 let request = Request { tls: self.tls.as_ref(), purpose, closing, deadline, trace };

@@ -71,7 +71,9 @@ struct ClientCheck {
 
 impl Check {
     fn new(probes: &[Probe], interval: Duration, ports: &mut PortBudget) -> Self {
-        let connections = probes.iter().filter(|probe| matches!(probe, Probe::Tcp(_) | Probe::Http(_)));
+        let connections = probes
+            .iter()
+            .filter(|probe| matches!(probe, Probe::Tcp(_) | Probe::Exchange(_) | Probe::Http(_)));
         Self { probes: probes.into(), closing: ports.allot(connections.count(), interval), has_failed: false }
     }
 }
