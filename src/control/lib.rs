@@ -10,6 +10,7 @@ pub mod api;
 mod as_json;
 mod bus_path;
 pub mod client;
+pub mod connection_list;
 mod dbus;
 mod diagnosis;
 mod metrics;

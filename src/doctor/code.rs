@@ -46,6 +46,7 @@ pub enum Code {
     RepliesDiverted,
     ArpFlux,
     ConntrackFull,
+    ResetsBlocked,
     RouteLost,
     NoReplies,
     RealServerOffLink,
@@ -58,7 +59,7 @@ pub enum Code {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 28] = [
+    const OF_NETWORK: [Self; 29] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -79,6 +80,7 @@ impl Code {
         Self::RepliesDiverted,
         Self::ArpFlux,
         Self::ConntrackFull,
+        Self::ResetsBlocked,
         Self::RouteLost,
         Self::NoReplies,
         Self::RealServerOffLink,
@@ -112,6 +114,7 @@ impl Code {
             | Self::SubnetRouteDisplaced
             | Self::RepliesDiverted
             | Self::ArpFlux
+            | Self::ResetsBlocked
             | Self::UdpFlowsStuck
             | Self::ForeignMetricsAddress
             | Self::UnknownNodeName
@@ -295,6 +298,15 @@ impl Code {
                               adverts usually continue, so the master can keep its VIPs.",
                 remedy: "Raise `net.netfilter.nf_conntrack_max` on every node, and add the setting to /etc/sysctl.d/. If \
                          `conntrack -L` shows a flood or many idle connections, block the source or shorten the timeouts.",
+            },
+            Self::ResetsBlocked => Definition {
+                name: "resets-blocked",
+                title: "the firewall would block the resets for the clients of a dead master",
+                explanation: "With `reset_connections` and `nodes`, a new master sends each client of a dead one an ACK and \
+                              a SYN-ACK, and answers the client's ACK with a reset. Connection tracking knows none of these \
+                              connections. Test segments of that kind, which never leave the host, were dropped.",
+                remedy: "Set `net.netfilter.nf_conntrack_tcp_loose` to 1. Accept the service's port ahead of any input rule \
+                         that requires a SYN, and of any output rule that drops invalid or new packets.",
             },
             Self::RouteLost => Definition {
                 name: "route-lost",

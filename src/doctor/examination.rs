@@ -30,7 +30,7 @@ use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
 use super::{
-    conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, udp_flows, vip_prefixes,
+    conntrack, direct_routing, forwarding, mismatch, nat_replies, ports, resets, udp_flows, vip_prefixes,
     virtual_servers,
 };
 
@@ -107,6 +107,7 @@ impl<'a> Examination<'a> {
                 reads_connections: self.model.virtual_servers.iter().any(virtual_servers::may_have_mark),
                 direct_servers: direct_routing::servers_to_look_up(self.model),
             },
+            reset_tests: resets::endpoints(self.model, self.targets.iter().flatten()),
             listens_only: false,
         }
     }
@@ -313,6 +314,7 @@ impl<'a> Examination<'a> {
     ) {
         let Evidence { observation, services, subnets, shell, .. } = evidence;
         services.add_blocked(target, subnets, &mut report.findings, &mut report.notes);
+        report.findings.extend(resets::finding(target, observation, services, *shell));
         if let Some(firewalld) = &observation.firewalld {
             report.findings.extend(firewalld.findings(target, self.interfaces, *shell));
             report.notes.extend(firewalld.note(target));

@@ -29,6 +29,7 @@ mod ports;
 mod probed_vips;
 mod reply_routes;
 mod report;
+mod resets;
 mod routers;
 mod services;
 mod shell;
@@ -52,7 +53,7 @@ pub use identity::Identity;
 pub use observation::{
     BalancerObservation, Chain, Check, ConnectionSummary, ConntrackUsage, Counters, EndpointTests, Firewall,
     Hook, LegacyChain, Listener, Observation, PeerTest, Port, PortKind, ProbeRound, RealServerCounters,
-    Resolution, ReversePath, SelectedRoute, Skipped, TableFamily, TestResult,
+    Resolution, ReversePath, SegmentTests, SelectedRoute, Skipped, TableFamily, TestResult,
 };
 pub use plan::{BalancerPlan, Destination, Endpoint, Peer, Plan, RouteQuery, VipProbe};
 pub use report::{

@@ -55,6 +55,10 @@ pub struct Observation {
     pub firewall: Firewall,
     /// `None` if connection tracking is not loaded.
     pub conntrack: Option<ConntrackUsage>,
+    /// The results of [`super::Plan::reset_tests`], for each TCP port that was tested.
+    pub reset_tests: BTreeMap<Endpoint, BTreeMap<u16, SegmentTests>>,
+    /// Whether `net.netfilter.nf_conntrack_tcp_loose` is 0.
+    pub tracks_only_from_syn: bool,
     /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
     pub forwarding: BTreeMap<Family, bool>,
     /// `net.ipv4.vs.backup_only`; `None` if IPVS is not loaded.
@@ -87,6 +91,15 @@ impl Observation {
     pub(super) fn can_send(&self, instance: &str) -> Option<bool> {
         self.daemon.get(instance)?.can_send
     }
+}
+
+/// What the firewall does with the TCP segments of one port that belong to no known connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SegmentTests {
+    pub admits_syn: bool,
+    pub admits_ack: bool,
+    /// Whether both an ACK and a SYN-ACK may leave.
+    pub passes_tickles: bool,
 }
 
 /// The size of this network namespace's connection tracking table.

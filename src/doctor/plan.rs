@@ -16,6 +16,8 @@ pub struct Plan {
     /// The routes to look up, without duplicates.
     pub routes: Vec<RouteQuery>,
     pub balancer: BalancerPlan,
+    /// The endpoints of the instances that may have to reset the connections of another node.
+    pub reset_tests: Vec<Endpoint>,
     /// Whether only to capture adverts and join their groups, as for `--interface` without a configuration. No test
     /// packet is sent, and nothing else is checked.
     pub listens_only: bool,

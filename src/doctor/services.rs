@@ -49,6 +49,15 @@ impl<'a> Services<'a> {
         Self { ports, balanced: balanced.collect(), forwarding: &observation.forwarding }
     }
 
+    /// Returns the TCP ports that are open on a VIP of `target`.
+    pub(super) fn tcp_ports(&self, target: &Target<'_>) -> Vec<u16> {
+        self.on_vips(target)
+            .into_iter()
+            .filter(|(_, protocol)| *protocol == "tcp")
+            .map(|(port, _)| port)
+            .collect()
+    }
+
     /// Reports the services whose traffic the daemon drops because accept mode is off.
     pub(super) fn add_blocked(
         &self,

@@ -11,6 +11,7 @@ pub mod health;
 pub mod notify;
 pub mod packet;
 pub mod takeover;
+pub mod tickle;
 pub mod track;
 pub mod vrrp;
 

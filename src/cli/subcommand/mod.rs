@@ -55,7 +55,7 @@ pub(super) enum Subcommand {
     /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,
     /// interface-is-port, subnet-route-displaced, replies-diverted, no-replies, real-server-off-link, udp-flows-stuck,
     /// arp-flux, conntrack-full, route-lost, no-vip, foreign-metrics-address, unknown-node-name, vip-off-link,
-    /// vip-prefix-differs and master-not-in-peers.
+    /// vip-prefix-differs, master-not-in-peers and resets-blocked.
     /// `vrrpd explain CODE` describes one.
     ///
     /// The exit status is 0 if nothing was found, 1 for warnings, 2 for errors, and 3 if a check was skipped or for a usage error.

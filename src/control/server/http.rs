@@ -161,6 +161,7 @@ pub(crate) async fn send(stream: &mut (impl AsyncWrite + Unpin), mut bytes: &[u8
 fn format_head(status: u16, content_type: &str, extra_headers: &str, length: Option<usize>) -> String {
     let phrase = match status {
         200 => "OK",
+        304 => "Not Modified",
         400 => "Bad Request",
         403 => "Forbidden",
         404 => "Not Found",

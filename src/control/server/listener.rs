@@ -35,6 +35,8 @@ const MAX_STATUS_AGE: Duration = Duration::from_millis(250);
 /// How often the problems are polled for a `vrrpd watch` client. Unlike state changes, they are not pushed.
 const HEALTH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
+const BINARY: &str = "application/octet-stream";
+
 /// Returns the supplementary groups of a socket's peer. That takes unsafe code, which this crate does not have.
 type PeerGroups = fn(&UnixStream) -> io::Result<Vec<u32>>;
 
@@ -104,6 +106,14 @@ async fn retry_accept<T>(accept: impl AsyncFn() -> io::Result<T>) -> T {
     }
 }
 
+fn only_for_nodes() -> Response {
+    http::error_response(
+        403,
+        ErrorCode::NotPermitted,
+        "only the addresses in `nodes` get the list of connections",
+    )
+}
+
 fn busy() -> Response {
     http::error_response(429, ErrorCode::Busy, "too many connections to vrrpd; try again later")
 }
@@ -154,6 +164,7 @@ async fn serve_local_request(
         }
         Ok(Route::Page) => page_response(service, client).await,
         Ok(Route::Node { .. }) => report_response(service).await,
+        Ok(Route::Connections { .. }) => only_for_nodes(),
         Ok(Route::Nodes) => {
             service.refresh(Needs::Nodes, Duration::ZERO).await;
             nodes_response(service).await
@@ -190,6 +201,17 @@ async fn serve_remote_request(
             report_response(service).await
         }
         Ok(Route::Nodes) => nodes_response(service).await,
+        Ok(Route::Connections { .. }) if !service.cache().description().is_node(client) => only_for_nodes(),
+        Ok(Route::Connections { .. }) if service.listed_vips().is_empty() => {
+            http::error_response(404, ErrorCode::UnknownPath, "no instance has `reset_connections`")
+        }
+        Ok(Route::Connections { except }) => match service.connection_list() {
+            Some(list) if Some(list.id()) != except && request.method != "HEAD" => {
+                http::start_stream(stream, BINARY).await?;
+                return http::send(stream, list.bytes()).await;
+            }
+            _ => Response { status: 304, content_type: BINARY, extra_headers: "", body: String::new() },
+        },
         Err(response) if response.status != 404 => response,
         _ => http::error_response(
             404,

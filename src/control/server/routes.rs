@@ -25,6 +25,9 @@ pub(crate) enum Route {
     Node { has_changed: bool },
     /// `/v1/nodes`: the state of all nodes. Also served over TCP, there from the last periodic poll.
     Nodes,
+    /// `/v1/connections?except=ID`: this node's connections, unless that is the ID of their list. Served only over TCP,
+    /// and only to the listed nodes.
+    Connections { except: Option<u64> },
     /// `/v1/events`: the current status, then one line for each state change. With `?health=1`, also one for each
     /// change of the problems.
     Events { with_health: bool },
@@ -51,6 +54,10 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
         ["v1", "why", name] => Ok(Route::Why(Some(name.to_owned()))),
         ["v1", "node"] => Ok(Route::Node { has_changed: has_flag("changed") }),
         ["v1", "nodes"] => Ok(Route::Nodes),
+        ["v1", "connections"] => {
+            let except = request.query.iter().find(|(name, _)| name == "except");
+            Ok(Route::Connections { except: except.and_then(|(_, id)| id.parse().ok()) })
+        }
         [] => Ok(Route::Page),
         ["metrics"] => Ok(Route::Metrics { names: metrics(request)?, is_public: has_flag("public") }),
         ["v1", "events"] => Ok(Route::Events { with_health: has_flag("health") }),

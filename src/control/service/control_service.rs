@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, Ref, RefCell};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout};
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
+use vrrpd_proto::tickle::ConnectionList;
 use vrrpd_proto::vrrp::{NodeAlert, RejectedAdvert};
 
 use super::events::{InstanceEvent, TrapEvent, group_changed};
@@ -16,6 +18,7 @@ use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
 use crate::api::{Change, ErrorBody, Node, VipStatus};
+use crate::connection_list::EncodedList;
 use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
 
 /// Number of state changes queued for a slow subscriber.
@@ -53,6 +56,8 @@ pub struct ControlService {
     traps: RefCell<Option<mpsc::Sender<TrapEvent>>>,
     generation: watch::Sender<Option<u32>>,
     connections: Rc<ConnectionLimits>,
+    /// The connections of this node's clients. They are not in the cache, from which all other output is made.
+    connection_list: RefCell<Option<Rc<EncodedList>>>,
 }
 
 impl Default for ControlService {
@@ -68,6 +73,7 @@ impl Default for ControlService {
             traps: RefCell::default(),
             generation: watch::Sender::new(Some(0)),
             connections: Rc::default(),
+            connection_list: RefCell::default(),
         }
     }
 }
@@ -93,10 +99,31 @@ impl ControlService {
             self.publish_change(&transition);
         }
         self.invalidate();
+        if self.listed_vips().is_empty() {
+            self.connection_list.take();
+        }
         if self.cache().monitors_verdicts() {
             self.polls.nodes.request();
         }
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
+    }
+
+    /// Returns the VIPs whose connections the nodes fetch from each other.
+    pub fn listed_vips(&self) -> Ref<'_, [IpAddr]> {
+        Ref::map(self.cache(), |cache| &cache.description().listed_vips[..])
+    }
+
+    pub fn set_connection_list(&self, list: &ConnectionList) {
+        self.connection_list.replace(EncodedList::new(list).map(Rc::new));
+    }
+
+    pub(crate) fn connection_list(&self) -> Option<Rc<EncodedList>> {
+        self.connection_list.borrow().clone()
+    }
+
+    /// Waits for the next reload, or for the shutdown.
+    pub async fn reconfigured(&self) {
+        drop(self.generation().changed().await);
     }
 
     /// Marks the cached status as stale, so that the next status request shows the effect of an operator

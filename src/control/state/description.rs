@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -29,6 +29,8 @@ pub struct Description {
     pub(crate) metric_names: Vec<MetricNames>,
     /// The addresses of the `metrics` listeners.
     pub(crate) listeners: Vec<SocketAddr>,
+    /// See [`Model::vips_with_listed_connections`].
+    pub(crate) listed_vips: Vec<IpAddr>,
     pub(super) output_policy: OutputPolicy,
     pub(crate) instances: Vec<InstanceDescription>,
     /// The names of the `track_file` and `vrrp_track_process` blocks, in configuration order.
@@ -172,6 +174,7 @@ impl Description {
             node: node.to_owned(),
             metric_names: model.global.metrics.names.clone(),
             listeners: model.global.metrics.addresses.clone(),
+            listed_vips: model.vips_with_listed_connections(),
             output_policy: OutputPolicy::of(&model.global),
             instances: instances.collect(),
             track_files: model.track_files.iter().map(|file| file.name.clone()).collect(),

@@ -90,12 +90,15 @@ impl PolledNodes {
     /// Returns the address from which to poll `address`, unless the kernel may choose it. A node without `metrics` answers
     /// only the listed addresses, and the kernel may prefer a VIP.
     pub fn source_for(&self, address: SocketAddr) -> Option<IpAddr> {
+        self.listed_source_for(address).filter(|_| self.listeners.is_empty())
+    }
+
+    /// Returns this node's address in `nodes` from which it can reach `address`, if there is exactly one.
+    pub fn listed_source_for(&self, address: SocketAddr) -> Option<IpAddr> {
         let own = self.entries.iter().filter(|entry| entry.is_own).map(|entry| entry.view.address.ip());
         let sources: Vec<IpAddr> = own.filter(|own| own.is_ipv4() == address.is_ipv4()).collect();
         match sources[..] {
-            [only] if self.listeners.is_empty() && only.is_loopback() == address.ip().is_loopback() => {
-                Some(only)
-            }
+            [only] if only.is_loopback() == address.ip().is_loopback() => Some(only),
             _ => None,
         }
     }

@@ -1,6 +1,7 @@
 //! Messages between the supervisor and the control process.
 
 use std::io;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::moves::MoveStatus;
@@ -14,6 +15,7 @@ use vrrpd_plan::ClusterFacts;
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
+use vrrpd_proto::tickle::{ConnectionList, VipClients};
 use vrrpd_proto::vrrp::RejectedAdvert;
 
 use crate::daemon::process::packed::Packed;
@@ -94,6 +96,8 @@ pub(crate) enum ToControl {
     ObserveVips(u32, Vec<String>),
     /// The moves that the supervisor is verifying or has verified.
     Moves(Vec<MoveStatus>),
+    /// This node's connections, for the other nodes.
+    Connections(ConnectionList),
     /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
@@ -122,4 +126,6 @@ pub(crate) enum FromControl {
     ReloadAnswer(u32, ClusterFacts),
     /// The response to [`ToControl::ObserveVips`]; `None` if the VRRP process does not respond.
     VipsObserved(u32, Option<Vec<GroupObservation>>),
+    /// See [`super::vrrp::ToVrrp::SilentNode`].
+    SilentNode(SocketAddr, Vec<VipClients>),
 }

@@ -1,7 +1,7 @@
 //! Messages between the supervisor and the VRRP process.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ use vrrpd_proto::engine::{
 };
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::AlertEvent;
+use vrrpd_proto::tickle::{ConnectionList, VipClients};
 use vrrpd_proto::vrrp::{NodeAlert, Notice, RejectedAdvert, ReplayState, ResumeState};
 use vrrpd_sys::checker::CheckNeeds;
 use vrrpd_sys::kernel::ChangedSetting;
@@ -360,6 +361,8 @@ pub(crate) enum ToVrrp {
     RunClientProbes(Vec<String>),
     /// Requests current evidence of whether this node serves clients.
     WatchServices(Vec<ServiceWatch>),
+    /// The clients of the VIPs for which this node of `nodes` no longer answers polls. Empty when it answers again.
+    SilentNode(SocketAddr, Vec<VipClients>),
 }
 
 /// A message from the VRRP process to the supervisor.
@@ -410,4 +413,6 @@ pub(crate) enum FromVrrp {
     Problems { first: usize, problems: Vec<Problem>, next: Option<usize> },
     /// The VRRP process has received SIGHUP, which is meant for the supervisor.
     ReloadRequested,
+    /// This node's connections, for the other nodes.
+    Connections(ConnectionList),
 }

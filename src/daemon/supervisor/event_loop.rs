@@ -343,6 +343,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Changes(_)
                 | FromVrrp::InstancesStopped
                 | FromVrrp::Rejections(_)
+                | FromVrrp::Connections(_)
                 | FromVrrp::Instances { .. },
             ) => {}
         }

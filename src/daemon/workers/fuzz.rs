@@ -8,12 +8,21 @@ use vrrpd_control::nodes::NodeReport;
 use vrrpd_proto::bfd::Session;
 use vrrpd_proto::engine::SavedTakeover;
 use vrrpd_proto::takeover::lease::etcd::{self, Reply};
+use vrrpd_proto::tickle::ConnectionList;
 
 use super::bfd::SessionStore;
 
 /// Parses another node's HTTP response to `GET /v1/node`.
 pub fn node_reply(reply: &[u8]) -> Result<NodeReport, String> {
     super::control::parse_node_reply(reply).map_err(|error| error.to_string())
+}
+
+/// Parses another node's HTTP response to `GET /v1/connections`.
+pub fn connection_list(reply: &[u8]) -> Option<ConnectionList> {
+    match super::control::parse_list_reply(reply) {
+        Ok(super::control::ListReply::List(list)) => Some(list),
+        _ => None,
+    }
 }
 
 /// Parses an HTTP response from the etcd cluster with the ID `cluster`.

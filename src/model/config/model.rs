@@ -97,6 +97,16 @@ impl Model {
         names
     }
 
+    /// Returns the VIPs whose connections the nodes fetch from each other.
+    pub fn vips_with_listed_connections(&self) -> Vec<IpAddr> {
+        if !self.global.control || self.global.nodes.is_empty() {
+            return Vec::new();
+        }
+        let instances = self.instances.iter().filter(|instance| instance.reset_connections);
+        let vips = instances.flat_map(|instance| instance.all_addresses()).map(|vip| vip.prefix.address());
+        vips.filter(|vip| !crate::units::is_link_local(*vip)).collect()
+    }
+
     /// Whether the daemon listens at its own entries of `nodes`, and only for the listed nodes.
     pub fn listens_only_for_nodes(&self) -> bool {
         self.global.control && self.global.metrics.addresses.is_empty() && !self.global.nodes.is_empty()

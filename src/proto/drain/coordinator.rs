@@ -541,6 +541,11 @@ impl DrainCoordinator {
             .is_some_and(|record| record.drain().is_some() || record.new_master().is_active())
     }
 
+    /// Returns when another node has last answered a query or an inquiry of the instance.
+    pub(crate) fn answered_at(&self, id: InstanceId) -> Option<Instant> {
+        self.records.get(&id).or_else(|| self.dormant.get(&id))?.new_master().answered_at()
+    }
+
     /// Whether the instance has requested rules that are not installed yet.
     pub(crate) fn awaits_rules(&self, id: InstanceId) -> bool {
         self.records.get(&id).is_some_and(|record| record.new_master().awaits_rules())

@@ -31,6 +31,8 @@ pub(super) struct NewMaster {
     /// It can outlast a withholding, but ends with the next forwarding, and when the instance leaves MASTER.
     lapse: Option<Lapse>,
     rivals: RivalEvidence,
+    /// When another node has last answered a query or an inquiry.
+    answered_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -328,6 +330,7 @@ impl NewMaster {
         node: &mut NodeContext,
         out: &mut Vec<DrainEffect>,
     ) {
+        self.answered_at = Some(now);
         if let Some(inquiry) = &mut self.inquiry
             && inquiry.cookie == answer.cookie
         {
@@ -382,6 +385,10 @@ impl NewMaster {
     /// Whether `answer` is for a query of the latest forwarding.
     pub(super) fn is_awaited(&self, answer: Signal) -> bool {
         self.awaited_end == Some(answer.cookie)
+    }
+
+    pub(super) fn answered_at(&self) -> Option<Instant> {
+        self.answered_at
     }
 
     pub(super) fn forwarding(&self) -> Option<&Forwarding> {

@@ -46,6 +46,7 @@ mod takeover_status;
 mod taps;
 mod tracking;
 mod view;
+mod vip_states;
 mod vmac_wait;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
@@ -68,3 +69,4 @@ pub use view::EngineView;
 
 pub use crate::takeover::coordinator::{EtcdQuery, FailedService, FailurePenalty, SavedLease, SavedTakeover};
 pub use crate::vrrp::InstanceId;
+pub use vip_states::vip_states;

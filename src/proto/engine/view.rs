@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::{Model, OmittedScript, Transport};
+use vrrpd_model::config::{Model, OmittedScript, Transport, VirtualAddress, VrrpInstance};
 use vrrpd_model::units::{IfIndex, IfName, Instant, is_link_local};
 
 use super::action::ScriptId;
@@ -87,6 +87,12 @@ impl<'a> EngineView<'a> {
     /// Whether an interface called `name` exists.
     pub fn has_interface(self, name: &IfName) -> bool {
         self.host.interfaces().by_name(name).is_some()
+    }
+
+    /// Whether the interface of a VIP of `instance` is up.
+    pub fn has_link_for(self, instance: &VrrpInstance, vip: &VirtualAddress) -> bool {
+        let device = vip.dev.as_ref().or(instance.interface.as_ref());
+        device.and_then(|name| self.host.interfaces().by_name(name)).is_some_and(|link| link.up)
     }
 
     /// Whether `address` is a static address, or a VIP that an instance holds at the moment.

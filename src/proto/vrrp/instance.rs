@@ -55,6 +55,8 @@ pub struct Instance {
     may_reject_master: bool,
     /// The valid adverts that arrived in FAULT. As in keepalived, the counters leave them out.
     adverts_in_fault: u64,
+    /// When the last valid advert of another router has arrived.
+    heard_at: Option<Instant>,
 }
 
 /// Queries and settings.
@@ -77,6 +79,7 @@ impl Instance {
             is_from_reload: false,
             may_reject_master: false,
             adverts_in_fault: 0,
+            heard_at: None,
         }
     }
 
@@ -190,6 +193,10 @@ impl Instance {
             AdvertStatus::From(..) if is_in_maintenance && self.may_reject_master => AdvertStatus::Unknown,
             adverts => adverts,
         }
+    }
+
+    pub(crate) fn heard_at(&self) -> Option<Instant> {
+        self.heard_at
     }
 
     /// Whether `sender` is the master whose adverts the instance receives.
@@ -505,6 +512,7 @@ impl Instance {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
                 self.may_reject_master = false;
                 self.adverts_in_fault += 1;
+                self.heard_at = Some(now);
                 self.monitor.record_listing(self.election.settings(), advert.listing);
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
@@ -524,6 +532,7 @@ impl Instance {
             }
         };
         self.may_reject_master = false;
+        self.heard_at = Some(now);
         self.monitor.record_listing(cx.settings(), advert.listing);
         let is_consistent = check_consistency(from, &advert, cx);
         let has_our_addresses = self.codec.check_addresses(from, &advert, cx);
@@ -571,6 +580,7 @@ impl Instance {
             return false;
         }
         self.codec.counters_mut().received += 1;
+        self.heard_at = Some(now);
         self.election.receive_repeated(now, datagram);
         true
     }

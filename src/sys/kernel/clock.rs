@@ -24,6 +24,11 @@ pub fn time_asleep() -> Duration {
     read(ClockId::CLOCK_BOOTTIME).saturating_sub(read(ClockId::CLOCK_MONOTONIC))
 }
 
+/// The CPU time that the calling thread has used, including that in the kernel.
+pub fn thread_cpu_time() -> Duration {
+    read(ClockId::CLOCK_THREAD_CPUTIME_ID)
+}
+
 const CLOCK_EXISTS: &str = "every Linux since 2.6.39 has this clock";
 
 #[inline]

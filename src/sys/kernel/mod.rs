@@ -40,13 +40,14 @@ mod sock_diag;
 pub(crate) mod sys;
 pub(crate) mod sysctl;
 mod tcp_reset;
+mod tickle;
 mod timer;
 pub(crate) mod vrrp_socket;
 
 pub use address::{AddressError, Addresses, OwnRemovals};
 pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver, bfd_capabilities};
 pub use client_tap::ClientTap;
-pub use clock::{now, time_asleep, unix_time};
+pub use clock::{now, thread_cpu_time, time_asleep, unix_time};
 pub use connections::Connections;
 pub use file_watch::{FileUpdate, FileWatch, write_initial_contents};
 pub use firewall::{Firewall, FirewallTicket};
@@ -69,6 +70,7 @@ pub use routing::{
 };
 pub use sysctl::{ChangedSetting, UnmetSetting, is_forwarding_off};
 pub use tcp_reset::{TcpReset, TcpResetError};
+pub use tickle::send_tickles;
 pub(crate) use timer::or_pending;
 pub use timer::{DeadlineTimer, HangTimer, sleep_until};
 pub use vrrp_socket::{AdvertTap, Contents, Received, VrrpSockets};

@@ -139,6 +139,11 @@ impl DiagMessage {
         self.is_orphan && self.states == FIN_WAIT2
     }
 
+    /// Whether the peer may still wait for data.
+    pub(super) fn is_open(&self) -> bool {
+        self.states & OPEN_STATES != 0
+    }
+
     /// Whether this host has answered a SYN at least a second ago, and the peer has not completed the handshake.
     pub(super) fn is_handshake_overdue(&self) -> bool {
         self.states == SYN_RECV && self.has_retransmitted

@@ -152,7 +152,7 @@ fn link_address(interface: Option<IfIndex>, ether_type: u16, destination: MacAdd
 
 /// Sets the outgoing interface for IPv4 multicast by index, which no crate offers. With `None`, the routing
 /// table decides.
-pub(super) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex>) -> io::Result<()> {
+pub(crate) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex>) -> io::Result<()> {
     let any = libc::in_addr { s_addr: 0 };
     let index = i32::try_from(interface.map_or(0, IfIndex::get)).unwrap_or(0);
     let request = libc::ip_mreqn { imr_multiaddr: any, imr_address: any, imr_ifindex: index };

@@ -4,6 +4,7 @@ mod agentx;
 mod bfd;
 mod check_replies;
 mod config;
+mod connection_lists;
 mod control_requests;
 mod dbus;
 mod etcd_replies;
@@ -19,11 +20,12 @@ pub(crate) use support::format_log_messages;
 pub(crate) type Run = fn(&[u8]);
 
 /// Every target, in alphabetical order, with the name of its directory in `seeds`.
-pub(crate) const ALL: [(&str, Run); 11] = [
+pub(crate) const ALL: [(&str, Run); 12] = [
     ("agentx", agentx::run),
     ("bfd", bfd::run),
     ("check_replies", check_replies::run),
     ("config", config::run),
+    ("connection_lists", connection_lists::run),
     ("control_requests", control_requests::run),
     ("dbus", dbus::run),
     ("etcd_replies", etcd_replies::run),

@@ -9,7 +9,8 @@ from engine_node import MINIMAL_IMAGE, SHELL_IMAGE, replace
 from machine import OBSERVATION_TIME, REPOSITORY, expect, wait_for
 
 POD = (REPOSITORY / "examples/kubernetes/vrrpd.yaml").read_text()
-CONFIGURATION = (REPOSITORY / "examples/kubernetes/keepalived.conf").read_text()
+# The test has only two of the example's three nodes.
+CONFIGURATION = replace((REPOSITORY / "examples/kubernetes/keepalived.conf").read_text(), " 192.0.2.3:9165", "")
 KUBEADM = Path(__file__).parent / "kubeadm"
 URL = "https://127.0.0.1:6443/readyz"
 SCRIPT = "/etc/keepalived/check_apiserver.sh"

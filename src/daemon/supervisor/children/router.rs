@@ -223,6 +223,7 @@ impl Children {
             FromVrrp::InstancesStopped => self.control.record_instances_stopped(),
             FromVrrp::Rejections(rejections) => self.control.send(&ToControl::Rejections(rejections)),
             FromVrrp::Instances { batch, .. } => self.control.send(&ToControl::Instances(batch)),
+            FromVrrp::Connections(list) => self.control.send(&ToControl::Connections(list)),
             FromVrrp::CommandResults(_) => {
                 // The next status request must show the effect of the command.
                 self.control.send(&ToControl::Invalidate);
@@ -282,6 +283,7 @@ impl Children {
             }
             FromControl::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
             FromControl::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
+            FromControl::SilentNode(node, clients) => self.vrrp.send(&ToVrrp::SilentNode(node, clients)),
             FromControl::Servers(from) => {
                 if let Some(status) = self.checker.request_status(from) {
                     self.control.send(&ToControl::Servers(status));

@@ -11,5 +11,5 @@ mod queries;
 mod worker;
 
 pub(crate) use embedded::EmbeddedServer;
-pub(super) use poller::parse_node_reply;
+pub(super) use poller::{ListReply, parse_list_reply, parse_node_reply};
 pub(crate) use worker::run;

@@ -170,9 +170,7 @@ impl EventLoop<'_> {
                         self.outbox.extend(self.server_query.begin());
                     }
                 }
-                Some(round) = OptionFuture::from(self.poller.as_mut().map(Poller::next_round)) => {
-                    self.outbox.push(FromControl::NodesPolled(round));
-                }
+                Some(result) = OptionFuture::from(self.poller.as_mut().map(Poller::next)) => self.outbox.push(result),
                 Some(Ok(answer)) = self.peer_queries.join_next() => self.outbox.push(answer),
                 () = service.polls().problems.requested() => self.outbox.extend(self.problem_query.begin()),
                 () = self.problem_query.report_timeout(service) => {}
@@ -257,6 +255,7 @@ impl EventLoop<'_> {
                     FromControl::VipsObserved(number, control::observe_vips(&service, &names).await)
                 });
             }
+            ToControl::Connections(list) => service.set_connection_list(&list),
             ToControl::Moves(moves) => service.update(|cache| cache.set_moves(moves)),
             ToControl::Invalidate => {
                 service.invalidate();

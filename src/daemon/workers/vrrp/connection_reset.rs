@@ -32,6 +32,8 @@ pub(super) struct ConnectionReset {
     /// The ports of those VIPs whose connections are left to IPVS.
     excepted: Vec<SocketAddr>,
     pass: Option<Pass>,
+    /// The VIPs whose connections have stayed open, because their link was down.
+    stranded: FxHashSet<IpAddr>,
     /// Whether the firewall drops TCP packets to any VIP.
     is_dropping: bool,
     /// When the previous step began, while resets are pending.
@@ -74,21 +76,43 @@ impl ConnectionReset {
     /// Schedules the reset for those of `vips` that have `reset_connections`. A reset into a link that is down would be
     /// lost, so those connections stay open. They continue if the VIP returns.
     pub(super) fn push(&mut self, vips: &[InterfaceAddress], engine: &Engine) {
-        if !self.accepts_requests() {
-            return;
-        }
         for (interface, address) in vips.iter().map(InterfaceAddress::key) {
-            if self.enabled.contains(&address) && can_send_resets(interface, engine) {
+            if !self.enabled.contains(&address) {
+                continue;
+            }
+            if !can_send_resets(interface, engine) {
+                self.stranded.insert(address);
+            } else if self.accepts_requests() {
                 self.waiting.push((interface, address));
             }
         }
     }
 
-    /// Schedules the reset of the connections that `drain_connections` covers on some `vips` of `target`.
-    pub(super) fn push_drained(&mut self, target: &DrainTarget, vips: &[IpAddr]) {
-        if self.accepts_requests() {
-            self.waiting.extend(vips.iter().map(|vip| (target.interface(), *vip)));
+    /// Schedules the reset of the connections that `drain_connections` covers on the `usable` VIPs of `target`.
+    pub(super) fn push_drained(&mut self, target: &DrainTarget, usable: &[IpAddr], engine: &Engine) {
+        if !can_send_resets(target.interface(), engine) {
+            self.stranded.extend(target.vips());
+        } else if self.accepts_requests() {
+            self.waiting.extend(usable.iter().map(|vip| (target.interface(), *vip)));
             self.excepted.extend(target.balanced());
+        }
+    }
+
+    pub(super) fn take_stranded(&mut self) -> FxHashSet<IpAddr> {
+        std::mem::take(&mut self.stranded)
+    }
+
+    /// Schedules the removal of the sockets on `vips`, whose clients have been reset through the master.
+    pub(super) fn push_stranded(&mut self, vips: &FxHashSet<IpAddr>, engine: &Engine) {
+        if vips.is_empty() || !self.accepts_requests() {
+            return;
+        }
+        for instance in &engine.model().instances {
+            let link = instance.interface.as_ref().and_then(|name| engine.view().interfaces().by_name(name));
+            let Some(link) = link else { continue };
+            let own =
+                instance.all_addresses().map(|vip| vip.prefix.address()).filter(|vip| vips.contains(vip));
+            self.waiting.extend(own.map(|vip| (link.index, vip)));
         }
     }
 
@@ -215,6 +239,6 @@ fn may_reset(instance: &VrrpInstance) -> bool {
 }
 
 /// Whether a reset on `interface` can reach a client.
-pub(super) fn can_send_resets(interface: IfIndex, engine: &Engine) -> bool {
+fn can_send_resets(interface: IfIndex, engine: &Engine) -> bool {
     engine.view().interfaces().by_index(interface).is_some_and(|link| link.up)
 }

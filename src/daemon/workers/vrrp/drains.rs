@@ -24,7 +24,6 @@ use vrrpd_sys::kernel::drain::{
 use vrrpd_sys::kernel::{self, Firewall, FirewallTicket, SelectedRoute};
 use vrrpd_sys::os;
 
-use super::connection_reset::can_send_resets;
 use super::drain_obstacles::ObstacleWatch;
 
 /// How long an old master keeps its VIPs until it drops refusals. The new master may have added them already.
@@ -138,12 +137,8 @@ impl DrainExecutor {
         }
     }
 
-    /// Returns the VIPs of `target` from which a reset can still reach a client. The link may be down, and another
-    /// program may have deleted a VIP.
-    pub(super) fn usable_vips(&self, target: &DrainTarget, engine: &Engine) -> Vec<IpAddr> {
-        if !can_send_resets(target.interface(), engine) {
-            return Vec::new();
-        }
+    /// Returns the VIPs of `target` that can still be the source of a reset. Another program may have deleted one.
+    pub(super) fn usable_vips(&self, target: &DrainTarget) -> Vec<IpAddr> {
         let is_usable = |vip: &IpAddr| {
             self.kept.contains(*vip) || kernel::route_to(*vip, None) == Some(SelectedRoute::Local)
         };
@@ -259,7 +254,7 @@ impl DrainExecutor {
     }
 }
 
-async fn finish<T>(task: &mut Option<Task<io::Result<T>>>) -> io::Result<T> {
+pub(super) async fn finish<T>(task: &mut Option<Task<io::Result<T>>>) -> io::Result<T> {
     let Some(running) = task else { return pending().await };
     let result = running.await;
     *task = None;
@@ -276,7 +271,7 @@ fn links_of(instance: &VrrpInstance) -> impl Iterator<Item = &IfName> {
     instance.all_addresses().filter_map(|vip| vip.dev.as_ref().or(instance.interface.as_ref()))
 }
 
-fn has_vips_on_several_links(model: &Model) -> bool {
+pub(super) fn has_vips_on_several_links(model: &Model) -> bool {
     let mut links = model.instances.iter().flat_map(|instance| links_of(instance));
     let first = links.next();
     links.any(|link| Some(link) != first)

@@ -179,6 +179,10 @@ impl Executor {
         &mut self.firewall
     }
 
+    pub(super) fn resets(&mut self) -> &mut ConnectionReset {
+        &mut self.resets
+    }
+
     pub(super) fn agents(&mut self) -> &mut Agents {
         &mut self.agents
     }
@@ -343,7 +347,7 @@ impl Executor {
     fn perform_drain(&mut self, id: InstanceId, action: DrainAction, engine: &Engine) {
         match action {
             DrainAction::Reset(target) => {
-                self.resets.push_drained(&target, &self.drains.usable_vips(&target, engine))
+                self.resets.push_drained(&target, &self.drains.usable_vips(&target), engine)
             }
             DrainAction::Signal(signal) => self.drains.send(&signal),
             // Not queued, so that the first update of the previous process's rules includes all instances.

@@ -82,6 +82,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::Ready => 12,
         FromVrrp::Reloaded => 13,
         FromVrrp::ReloadRequested => 14,
+        FromVrrp::Connections(_) => 15,
     }
 }
 

@@ -15,6 +15,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
 use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{DefaultRoute, Engine, Event, stray_vips};
+use vrrpd_proto::tickle::ConnectionList;
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
@@ -22,6 +23,7 @@ use vrrpd_sys::script::release_units;
 use vrrpd_sys::{os, process_settings, resident_code};
 
 use super::client_probes::{CheckedRun, ClientProbes};
+use super::connection_lister::ConnectionLister;
 use super::default_routes::DefaultRouteMonitor;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
@@ -31,6 +33,7 @@ use super::reporter::Reporter;
 use super::rollback::Rollback;
 use super::saved_state::{Kept, SavedState};
 use super::tap::MasterTap;
+use super::tickler::Tickler;
 use super::watches::Watches;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
@@ -116,6 +119,8 @@ struct Worker {
     sessions: Listener,
     probes: ProbeResults,
     client_probes: ClientProbes,
+    lister: ConnectionLister,
+    tickler: Tickler,
     signals: Signals,
     dumps: DumpWriter,
     /// The connection to the rollback process, until the supervisor confirms an upgrade.
@@ -150,6 +155,7 @@ enum Wake {
     Sessions(Vec<bfd::SessionUpdate>),
     Probed(ResultBatch),
     ClientRuns(Vec<CheckedRun>),
+    Listed(ConnectionList),
     /// A message from the supervisor; `None` if it has exited.
     Message(Option<ToVrrp>),
     /// A new configuration; `None` if its files could not be opened in time.
@@ -210,6 +216,8 @@ impl Worker {
             sessions,
             probes,
             client_probes: ClientProbes::default(),
+            lister: ConnectionLister::default(),
+            tickler: Tickler::default(),
             signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
@@ -229,6 +237,7 @@ impl Worker {
         for change in links {
             worker.handle_link_event(change);
         }
+        worker.lister.configure(kernel::now(), worker.driver.engine());
         let interfaces = worker.driver.engine().model().own_interfaces();
         let rules = worker.executor.firewall().guard_all(&interfaces);
         // A previous process's firewall table must stay until the rules for the resumed VIPs are queued as well.
@@ -310,6 +319,8 @@ impl Worker {
             self.reloader.deadline(),
             self.tap.deadline(),
             self.client_probes.deadline(),
+            self.lister.deadline(),
+            self.tickler.deadline(),
             self.delayed_stop.map(|(at, _)| at),
         ]);
         let event = async {
@@ -327,6 +338,8 @@ impl Worker {
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
                 results = self.probes.next() => Ok(Wake::Probed(results)),
                 runs = self.client_probes.next_runs() => Ok(Wake::ClientRuns(runs)),
+                list = self.lister.next() => Ok(list.map_or(Wake::Turn, Wake::Listed)),
+                () = self.tickler.finish_step() => Ok(Wake::Turn),
                 routes = self.default_routes.next() => Ok(Wake::DefaultRoutes(routes)),
                 () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
@@ -363,6 +376,7 @@ impl Worker {
             Wake::ClientRuns(runs) => {
                 self.client_probes.record_runs(kernel::now(), self.driver.engine(), runs)
             }
+            Wake::Listed(list) => self.reporter.queue(FromVrrp::Connections(list)),
             Wake::Probed(results) => self.handle_probe_results(results),
             Wake::Sessions(sessions) => {
                 for session in sessions {
@@ -439,6 +453,7 @@ impl Worker {
             ToVrrp::WatchServices(watches) => {
                 self.client_probes.watch(kernel::now(), self.driver.engine(), &watches)
             }
+            ToVrrp::SilentNode(node, clients) => self.tickler.set_silent(kernel::now(), node, clients),
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),
@@ -475,6 +490,13 @@ impl Worker {
         if !due.is_empty() {
             self.probes.request_runs(now, due);
         }
+    }
+
+    fn reset_waiting_clients(&mut self) {
+        let (now, engine) = (kernel::now(), self.driver.engine());
+        self.lister.start_if_due(now, engine.model());
+        self.tickler.add_stranded(now, self.executor.resets().take_stranded());
+        self.executor.resets().push_stranded(&self.tickler.advance(now, engine), engine);
     }
 
     /// Tells the engine about any change of the client probes, for which a `notify_drain` script may wait.
@@ -514,6 +536,7 @@ impl Worker {
         {
             self.handle_link_event(change);
         }
+        self.lister.review_links(kernel::now(), self.driver.engine());
     }
 
     fn handle_link_event(&mut self, change: LinkChange) {
@@ -554,6 +577,7 @@ impl Worker {
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.request_client_probes();
+        self.reset_waiting_clients();
         self.default_routes.record_initial_routes(self.driver.engine(), &self.executor);
         self.saved.save_scripts(self.executor.notify_scripts());
         self.report_unsaved_scripts();
@@ -691,6 +715,7 @@ impl Worker {
         let engine = self.driver.engine();
         self.probes.configure(engine);
         self.client_probes.configure(kernel::now(), engine);
+        self.lister.configure(kernel::now(), engine);
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));

@@ -1,6 +1,7 @@
 //! The kernel's part of `drain_connections`: the routes by which an old master still accepts its segments, the list of
 //! its connections, the nftables rules by which a new master forwards, and the socket for their signals.
 
+mod clients;
 mod connection;
 mod conntrack;
 mod flow;
@@ -24,6 +25,7 @@ mod stalls;
 mod table;
 mod unanswered;
 
+pub use clients::list_clients;
 pub use inspection::count_connections;
 pub use kept::KeptVips;
 pub use lro::{adapter_with_fixed_lro, restore_lro};

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use pnet::packet::ip::IpNextHeaderProtocols::Tcp;
 use pnet::packet::ipv4::Ipv4Packet;
 use pnet::packet::ipv6::Ipv6Packet;
-use pnet::packet::tcp::{self, MutableTcpPacket, TcpFlags, TcpPacket};
-use vrrpd_proto::packet::IpHeader;
+use pnet::packet::tcp::{MutableTcpPacket, TcpFlags, TcpPacket};
+use vrrpd_proto::tickle::encode_segment;
 
 use super::connection::Connection;
 use super::ruleset::FORWARDED_TTL;
@@ -60,20 +60,10 @@ impl Segment {
         let Connection { remote, local } = self.connection;
         let mut header = [0; TCP_HEADER];
         let mut tcp = MutableTcpPacket::new(&mut header)?;
-        tcp.set_source(remote.port());
-        tcp.set_destination(local.port());
         tcp.set_sequence(self.sequence);
         tcp.set_acknowledgement(self.acknowledgment);
-        tcp.set_data_offset((TCP_HEADER / WORD) as u8);
         tcp.set_flags(TcpFlags::ACK);
-
-        let (source, destination) = (remote.ip(), local.ip());
-        tcp.set_checksum(match (source, destination) {
-            (IpAddr::V4(from), IpAddr::V4(to)) => tcp::ipv4_checksum(&tcp.to_immutable(), &from, &to),
-            (IpAddr::V6(from), IpAddr::V6(to)) => tcp::ipv6_checksum(&tcp.to_immutable(), &from, &to),
-            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return None,
-        });
-        IpHeader { source, destination, protocol: Tcp.0, hop_limit: FORWARDED_TTL }.encode(&header)
+        encode_segment(tcp, remote, local, FORWARDED_TTL)
     }
 }
 

@@ -15,3 +15,4 @@ mod shared_resources;
 mod side_effects;
 mod vmac;
 mod vmac_reports;
+mod waiting_clients;

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpSocket;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use vrrpd_control::api::ErrorBody;
 use vrrpd_control::nodes::NodeReport;
@@ -66,7 +66,9 @@ pub(super) async fn request_report(
 ) -> Result<NodeReport, RequestError> {
     let mut reply = Vec::new();
     let target = if has_changed { "/v1/node?changed=1" } else { "/v1/node" };
-    let result = timeout(TIMEOUT, exchange(address, source, target, &mut reply)).await;
+    let request =
+        async { exchange(connect(address, source).await?, target, MAX_REPLY_LEN, &mut reply).await };
+    let result = timeout(TIMEOUT, request).await;
     // A server with another protocol may also time out or reset the connection, but this reason is more helpful.
     if !reply.iter().zip(b"HTTP/").all(|(byte, expected)| byte == expected) {
         return Err(RequestError::WrongFormat("HTTP"));
@@ -79,20 +81,25 @@ pub(super) async fn request_report(
     parse(&reply)
 }
 
-/// Sends the request and reads the reply into `reply`. With HTTP/1.0, that ends with the connection.
-async fn exchange(
-    address: SocketAddr,
-    source: Option<IpAddr>,
-    target: &str,
-    reply: &mut Vec<u8>,
-) -> io::Result<()> {
+pub(super) async fn connect(address: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     if let Some(source) = source {
         socket.bind(SocketAddr::new(source, 0))?;
     }
-    let mut stream = socket.connect(address).await?;
-    stream.write_all(format!("GET {target} HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes()).await?;
-    stream.take(MAX_REPLY_LEN as u64 + 1).read_to_end(reply).await.map(drop)
+    socket.connect(address).await
+}
+
+/// Sends the request and reads the reply into `reply`, up to one byte beyond `max_len`. With HTTP/1.0, a reply ends
+/// with the connection.
+pub(super) async fn exchange(
+    mut stream: TcpStream,
+    target: &str,
+    max_len: usize,
+    reply: &mut Vec<u8>,
+) -> io::Result<()> {
+    let request = format!("GET {target} HTTP/1.0\r\nHost: {}\r\n\r\n", stream.peer_addr()?);
+    stream.write_all(request.as_bytes()).await?;
+    stream.take(max_len as u64 + 1).read_to_end(reply).await.map(drop)
 }
 
 pub(crate) fn parse(reply: &[u8]) -> Result<NodeReport, RequestError> {

@@ -11,10 +11,12 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
-use vrrpd_control::{ControlService, MAX_REPORT_AGE, Needs, PollRound};
+use vrrpd_control::{ControlService, MAX_REPORT_AGE, Needs};
 use vrrpd_host::OwnAddresses;
 
+use super::connections;
 use super::request::request_report;
+use crate::daemon::ipc::control::FromControl;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after each poll, so that local clients cannot flood the other nodes.
@@ -23,27 +25,28 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The task that polls the other nodes. It also reports the verdicts periodically if the configuration monitors them,
 /// and otherwise has no timer.
 pub(crate) struct Poller {
-    rounds: mpsc::Receiver<PollRound>,
+    messages: mpsc::Receiver<FromControl>,
 }
 
 impl Poller {
     /// Starts the task. Must be called within a `LocalSet`.
     pub(crate) fn spawn(service: Rc<ControlService>) -> Self {
-        let (sender, rounds) = mpsc::channel(1);
+        let (sender, messages) = mpsc::channel(1);
+        spawn_local(connections::run(service.clone(), sender.clone()));
         spawn_local(run(service, sender));
-        Self { rounds }
+        Self { messages }
     }
 
-    /// Waits for the result of the next periodic poll. Cancel-safe.
-    pub(crate) async fn next_round(&mut self) -> PollRound {
-        match self.rounds.recv().await {
-            Some(round) => round,
+    /// Waits for the next result for the supervisor. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> FromControl {
+        match self.messages.recv().await {
+            Some(message) => message,
             None => pending().await,
         }
     }
 }
 
-async fn run(service: Rc<ControlService>, rounds: mpsc::Sender<PollRound>) {
+async fn run(service: Rc<ControlService>, messages: mpsc::Sender<FromControl>) {
     let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
@@ -54,7 +57,7 @@ async fn run(service: Rc<ControlService>, rounds: mpsc::Sender<PollRound>) {
                 let ((), is_fresh) = tokio::join!(poll(&service), own_report);
                 if is_fresh {
                     // This fails only when the process exits.
-                    drop(rounds.send(service.poll_round()).await);
+                    drop(messages.send(FromControl::NodesPolled(service.poll_round())).await);
                 }
             }
             () = service.polls().nodes.requested() => poll(&service).await,

@@ -155,3 +155,31 @@ fn the_size_of_the_conntrack_table_is_compared_with_its_limit() {
     assert_eq!((report.codes(), report.status), (vec!["conntrack-full"], Some(2)), "{}", report.json);
     report.assert_mentions("nf_conntrack_max=");
 }
+
+#[test]
+fn only_a_firewall_that_is_strict_about_unknown_connections_blocks_the_resets() {
+    const STATEFUL: &str = "ct state established accept; ct state invalid drop; meta l4proto vrrp accept";
+    const BLOCKED: &[&str] = &["resets-blocked"];
+
+    for_each(&[(V3, &["reset_connections"]), (V3Ipv6, &["reset_connections"])], |mut site| {
+        site.edit(1, "vrrp_instance", "global_defs {\nnodes 10.0.0.1:9165 10.0.0.2:9165\n}\nvrrp_instance");
+        let _service =
+            site.lab.host(1).namespace().inside(|| std::net::TcpListener::bind("[::]:5432")).unwrap();
+        site.add_firewall(1, "input", &format!("{STATEFUL}; tcp dport 5432 accept"));
+        site.expect(1, &[]);
+
+        site.shell(1, "sysctl net.netfilter.nf_conntrack_tcp_loose=0");
+        site.repair(1, &site.expect(1, BLOCKED));
+        site.expect(1, &[]);
+
+        site.shell(1, "nft insert rule inet filter input ct state new tcp flags != syn drop");
+        site.expect(1, BLOCKED).assert_mentions("new but no SYN");
+        site.shell(1, "nft insert rule inet filter input tcp dport 5432 accept");
+        site.expect(1, &[]);
+
+        site.add_firewall(1, "output", "ct state invalid drop; accept");
+        site.expect(1, BLOCKED).assert_mentions("outgoing");
+        site.shell(1, "nft insert rule inet filter output tcp sport 5432 accept");
+        site.expect(1, &[]);
+    });
+}

@@ -125,7 +125,8 @@ impl Site {
                 | "master-not-in-peers"
                 | "subnet-route-displaced"
                 | "replies-diverted"
-                | "arp-flux",
+                | "arp-flux"
+                | "resets-blocked",
             ] => 1,
             _ => 2,
         };
