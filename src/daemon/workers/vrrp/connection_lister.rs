@@ -18,7 +18,7 @@ use super::drains::{finish, has_vips_on_several_links};
 
 const MIN_PAUSE: Duration = Duration::from_secs(2);
 /// The pause after a list is this multiple of its CPU time. With its transfer, it then takes less than 2% of a CPU.
-const PAUSE_PER_CPU_TIME: u32 = 65;
+const PAUSE_PER_CPU_TIME: u32 = 80;
 
 #[derive(Default)]
 pub(super) struct ConnectionLister {

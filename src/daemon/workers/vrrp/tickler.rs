@@ -9,6 +9,7 @@ use tracing::{info, warn};
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Engine, vip_states};
+use vrrpd_proto::packet::format_addresses;
 use vrrpd_proto::tickle::{Connection, Pacer, Round, TickleQueue, VipClients};
 use vrrpd_sys::kernel::{self, drain};
 
@@ -102,7 +103,7 @@ impl Tickler {
 
 fn prepare(round: &Round, is_gateway: bool) -> io::Result<RunningRound> {
     let listed_vips = round.listed.iter().map(|clients| clients.vip());
-    let vips = listed_vips.chain(round.stranded.iter().copied()).collect();
+    let vips: FxHashSet<IpAddr> = listed_vips.chain(round.stranded.iter().copied()).collect();
     let own: FxHashSet<Connection> = drain::list_clients(&vips, is_gateway)?.into_iter().collect();
 
     let of_others =
@@ -111,12 +112,13 @@ fn prepare(round: &Round, is_gateway: bool) -> io::Result<RunningRound> {
     let pacer = Pacer::new(of_others.chain(stranded));
 
     if round.is_first && pacer.remaining() > 0 {
-        let whose = if round.listed.is_empty() {
-            "that this node has kept while its link was down"
+        let reason = if round.listed.is_empty() {
+            "this node has lost the VIPs while its link was down"
         } else {
-            "of a node that has been silent for 10 s"
+            "their node has been silent for 10 s"
         };
-        info!("resetting the TCP connections {whose}: {}", pacer.remaining());
+        let (count, vips) = (pacer.remaining(), format_addresses(vips.iter().copied()));
+        info!("resetting the TCP connections to {vips}, because {reason} ({count} in all)");
     }
     Ok(RunningRound { pacer, logs_error: round.is_first })
 }

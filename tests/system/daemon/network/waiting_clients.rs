@@ -114,7 +114,7 @@ fn the_new_master_resets_the_clients_of_a_dead_one_and_keeps_its_own() {
     live.iter_mut().for_each(Connection::assert_works);
 
     let master = &pair.nodes[1];
-    master.wait_for_log("resetting the TCP connections of a node that has been silent for 10 s: 3");
+    master.wait_for_log("because their node has been silent for 10 s (3 in all)");
     let output = master.log() + &command(master, &["status", "--json"]) + &command(master, &["why"]);
     assert!(!output.contains("10.0.0.254") && !output.contains("db8::fe"), "{output}");
 }
