@@ -15,8 +15,10 @@ from machine import HOST, REPOSITORY, Failure, expect, host, wait_for
 from pair import VIPS
 from reboot import request
 from ssh import install_ssh_server
+from tcp_load import answers_ping, commands_during, database
 
 BACKENDS = ["192.0.2.11", "192.0.2.12"]
+COMMON_STEPS = REPOSITORY / "examples/pairs.md"
 DIRECTORY = "/root/pair"
 CONFIGURATION = "/etc/keepalived/keepalived.conf"
 # The DNSSEC trust anchor of the root zone, and the unsigned zones that the upstream resolvers are asked for.
@@ -63,7 +65,8 @@ class Example:
         return commands_in(self.directory / "README.md", heading)
 
     def inline_command(self, start):
-        match = re.search(f"`({re.escape(start)}[^`]*)`", (self.directory / "README.md").read_text())
+        text = (self.directory / "README.md").read_text() + COMMON_STEPS.read_text()
+        match = re.search(f"`({re.escape(start)}[^`]*)`", text)
         if not match:
             raise Failure(f"the README has no command that starts with `{start}`")
         return match[1]
@@ -82,6 +85,8 @@ HAPROXY = web_example("haproxy")
 NGINX = web_example("nginx")
 DNS = Example("dns", service="unbound", instance="dns", backend=upstream_resolver, answers=resolves_over_udp,
               reaches_backend=resolves_without_cache, clients=queries_during)
+TCP = Example("tcp", service="haproxy", instance="db", backend=database, answers=answers_ping,
+              reaches_backend=answers_ping, clients=commands_during)
 
 
 def install_trust_anchor(node):
@@ -125,7 +130,8 @@ class PairNode(Balancer):
         return "".join(self.run(f"cd {DIRECTORY}; {command}") for command in commands.splitlines())
 
     def set_up(self):
-        service, drop_in, nftables, configuration, start = self.example.commands("Setting up each node")
+        (service,) = self.example.commands("Setting up each node")
+        drop_in, nftables, configuration, start = commands_in(COMMON_STEPS, "Starting vrrpd")
         if self.example is DNS:
             exemption = self.example.inline_command("echo 'server: domain-insecure:")
             for zone in INTERNAL_ZONES:

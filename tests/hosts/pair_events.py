@@ -95,7 +95,7 @@ def service_hang(pair):
 @contextlib.contextmanager
 def firewall_drops_clients(pair):
     pair.master.run("""nft 'table inet site { chain input { type filter hook input priority -10
-        iifname eth0 meta l4proto { tcp, udp } th dport { 53, 80 } drop; }; }'""")
+        iifname eth0 meta l4proto { tcp, udp } th dport { 53, 80, 5432, 6379 } drop; }; }'""")
     yield
     pair.master.run("nft delete table inet site")
     switch_back(pair)

@@ -1,4 +1,4 @@
-"""Runs the HAProxy, nginx and DNS pairs of examples/ under the real systemd, with clients of both address families.
+"""Runs the four pairs of examples/ under the real systemd, with clients of both address families.
 
     ROOTFS=/ PYTHONPATH=tests/guest [SCENARIO=REGEX] [ROUNDS=N] python3 tests/hosts/pairs.py PATH_TO_VRRPD
 
@@ -15,7 +15,19 @@ from functools import partial
 
 import pair_events as events
 from dns_load import resolves_over_udp
-from example_pair import BACKENDS, CONFIGURATION, DIRECTORY, DNS, HAPROXY, NGINX, booted_pair, commands_in, running_pair
+from example_pair import (
+    BACKENDS,
+    CONFIGURATION,
+    DIRECTORY,
+    DNS,
+    HAPROXY,
+    NGINX,
+    TCP,
+    VIPS,
+    booted_pair,
+    commands_in,
+    running_pair,
+)
 from load import longest_outage
 from machine import REPOSITORY, VIP, expect, host, main, wait_for
 from manual import from_manual
@@ -23,11 +35,14 @@ from node import Node
 from playbook import Playbook
 from prometheus import fired_alerts, prometheus, wait_until_scraped
 from runner import run_scenarios, select_scenarios
+from tcp_load import network_behind_nat, process, waiting_clients
 
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
 # In seconds: the limits that the READMEs state.
 FAILURE_LIMIT = 0.6
 PROBE_LIMIT = 10
+RESET_LIMIT = 12
+LISTED_AGE = 6
 # The releases whose files the changelog converts.
 VERSION_1_2 = "0757ba81"
 VERSION_2_0 = "27faaa65"
@@ -86,7 +101,7 @@ def planned_events(example, nodes):
             pair.expect_no_failure(event)
 
         # The READMEs of the other pairs name what their services close in a reload.
-        excused = {"haproxy": (), "nginx": ("keep_alive",), "dns": ("udp", "tcp")}[example.name]
+        excused = {"haproxy": (), "nginx": ("keep_alive",), "dns": ("udp", "tcp"), "tcp": ()}[example.name]
         failures = pair.failures_during(events.reload_service)
         unexpected = {kind: count for kind, count in failures.items() if count > 1 or not kind.startswith(excused)}
         expect(f"a plain reload fails no other request ({failures})", unexpected, {})
@@ -143,6 +158,56 @@ def variants(example, nodes):
         pair.master.run("systemctl stop peer")
         pair.backup.node.wait_for(f"ip -o address show dev eth0 to {VIP} | grep .")
         wait_for("the VIP answers after keepalived's failover", lambda: example.reaches_backend(VIP))
+
+
+def tcp_waiting_clients(nodes):
+    with running_pair(TCP, nodes) as pair, network_behind_nat() as behind_nat:
+        paths = ["", behind_nat]
+        commands = [f"exec {path} {command}" for path in paths for vip in VIPS
+                    for command in waiting_clients(vip).values()]
+
+        def count_open():
+            listings = (f"{path} ss -Htn state established dst [{vip}]" for path in paths for vip in VIPS)
+            return len(subprocess.check_output("; ".join(listings), shell=True).splitlines())
+
+        for failure in events.power_loss, events.pulled_cable:
+            with contextlib.ExitStack() as stack:
+                for command in commands:
+                    stack.enter_context(process(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                                                stderr=subprocess.DEVNULL))
+                wait_for("all clients are connected", lambda: count_open() == len(commands))
+                time.sleep(LISTED_AGE)
+                expect("all clients wait", count_open(), len(commands))
+
+                failed_at = time.monotonic()
+                stack.enter_context(failure(pair))
+                wait_for("all clients are reset", lambda: count_open() == 0)
+                delay = time.monotonic() - failed_at
+                expect(f"{failure.__name__} ends all connections in time ({delay:.1f} s)", delay <= RESET_LIMIT, True)
+            pair.wait_until_settled()
+
+
+def tls(example, nodes):
+    with running_pair(example, nodes) as pair:
+        site = nodes[0].directory / "site.pem"
+        host(f"openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=www.example.com -keyout - > {site} 2> /dev/null")
+        pair.master.run(HAPROXY.commands("Adding TLS")[0])
+        pair.backup.run_in_copy(HAPROXY.inline_command("sh ufw.sh 443"))
+        for node in pair.backup, pair.master:
+            node.node.copy(site, f"{DIRECTORY}/site.pem")
+            node.run_in_copy(example.commands("Adding TLS")[-1])
+
+        def final_url(vip):
+            address = f"[{vip}]" if ":" in vip else vip
+            command = ["curl", "--silent", "--location", "--cacert", site, "--output", "/dev/null", "--connect-to",
+                       f"::{address}:", "--write-out", "%{http_code} %{url_effective}", "http://www.example.com/"]
+            return subprocess.run(command, text=True, capture_output=True, check=False).stdout
+
+        for command in "switchover", "switchover --back":
+            wait_for("port 80 redirects", lambda: {final_url(vip) for vip in VIPS} == {"200 https://www.example.com/"})
+            output = pair.master.run(f"vrrpd {command} web")
+            expect(f"the client probe verifies `{command}` through TLS", "verified by" in output, True)
+        pair.wait_until_settled()
 
 
 def interrupted_playbook(nodes):
@@ -218,22 +283,24 @@ def convert(pair):
         node.run_in_copy(install)
     if pair.example is HAPROXY:
         pair.backup.run_in_copy("sh ufw.sh")
-        pair.master.run_in_copy("cp nftables.nft /etc/nftables-haproxy-pair.nft && nft -f /etc/nftables.conf")
+        pair.master.run_in_copy("cp nftables.nft /etc/nftables-pair.nft && nft -f /etc/nftables.conf")
     wait_for("lb1 has its priority", lambda: "MASTER 250" in pair.backup.run("vrrpd nodes || true"))
     pair.backup.run(end)
 
 
-def for_each_example(function):
-    for example in HAPROXY, NGINX, DNS:
+def for_each_example(function, examples):
+    for example in examples:
         scenario = partial(function, example)
         scenario.__name__ = f"{example.name}_{function.__name__}"
         yield scenario
 
 
 def test(work, vrrpd):
-    scenarios = [interrupted_playbook, haproxy_details, conversion_from_vrrp_2]
-    for function in sample, playbook, planned_events, failures, variants, conversion:
-        scenarios.extend(for_each_example(function))
+    scenarios = [interrupted_playbook, haproxy_details, conversion_from_vrrp_2, tcp_waiting_clients]
+    for function in sample, playbook, planned_events, failures, variants:
+        scenarios.extend(for_each_example(function, [HAPROXY, NGINX, DNS, TCP]))
+    scenarios.extend(for_each_example(conversion, [HAPROXY, NGINX, DNS]))
+    scenarios.extend(for_each_example(tls, [HAPROXY, NGINX]))
     host("ip address add 2001:db8::fe/64 dev lan nodad")
     run_scenarios(select_scenarios(scenarios), work, partial(Node, vrrpd=vrrpd), node_count=2)
 

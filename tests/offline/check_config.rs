@@ -309,7 +309,7 @@ fn the_pairs_have_no_warning_with_or_without_ipv6() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pair.conf");
-    for pair in ["haproxy", "nginx", "dns"] {
+    for pair in ["haproxy", "nginx", "dns", "tcp"] {
         let shipped = fs::read_to_string(root.join(format!("examples/{pair}-pair/keepalived.conf"))).unwrap();
         let without_ipv6: String =
             shipped.split_inclusive('\n').filter(|line| !line.contains("VIP6")).collect();

@@ -9,7 +9,8 @@ status=0
 ./install-packages.sh keepalived frr iputils-arping python3-scapy user-mode-linux ipvsadm busybox-static libip4tc2 \
     libip6tc2 prometheus corosync patroni python3-etcd postgresql resource-agents bird2 conntrackd conntrack \
     systemd haproxy sudo psmisc openssh-client openssh-sftp-server dropbear-bin ufw curl strace git libssl-dev \
-    pkg-config ansible-core ansible-lint python3-apt dpkg-dev dbus nginx unbound bind9-dnsutils ethtool || status=1
+    pkg-config ansible-core ansible-lint python3-apt dpkg-dev dbus nginx unbound bind9-dnsutils ethtool \
+    redis-server || status=1
 ./servers.sh > /dev/null || status=1
 ./etcd.sh trixie || status=1
 if ./released.sh --available; then ./released.sh || status=1; fi

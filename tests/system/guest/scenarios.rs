@@ -84,7 +84,8 @@ mod pairs {
         haproxy_sample, haproxy_playbook, haproxy_planned_events, haproxy_failures, haproxy_variants,
         nginx_sample, nginx_playbook, nginx_planned_events, nginx_failures, nginx_variants,
         dns_sample, dns_playbook, dns_planned_events, dns_failures, dns_variants,
-        haproxy_details, interrupted_playbook,
+        tcp_sample, tcp_playbook, tcp_planned_events, tcp_failures, tcp_variants, tcp_waiting_clients,
+        haproxy_tls, nginx_tls, haproxy_details, interrupted_playbook,
         haproxy_conversion, nginx_conversion, dns_conversion, conversion_from_vrrp_2,
     }
 }

@@ -1,0 +1,1 @@
+../haproxy-pair/ufw.sh
