@@ -15,7 +15,7 @@ use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, bind, connect, socket};
 
-/// Each connection has its own client address in this network. The client needs a local route for it, and the servers
+/// The network of the clients' addresses. The client needs a local route for it, and the servers
 /// a route to the client.
 pub const CLIENT_NETWORK: &str = "10.64.0.0/10";
 const FIRST_CLIENT: Ipv4Addr = Ipv4Addr::new(10, 64, 0, 1);
@@ -47,7 +47,7 @@ struct Endpoints {
     client_namespace: PathBuf,
     server_namespace: PathBuf,
     server: SocketAddrV4,
-    clients: Vec<Ipv4Addr>,
+    clients: Vec<SocketAddrV4>,
 }
 
 impl IdleConnections {
@@ -55,11 +55,27 @@ impl IdleConnections {
     ///
     /// The files that are open now stay open until the result is dropped, even if the caller closes them.
     pub fn open(client: &Path, server: &Path, address: Ipv4Addr, count: u32) -> io::Result<Self> {
+        Self::open_in_groups(client, server, address, count, 1)
+    }
+
+    /// Like [`Self::open`], with `per_client` connections from each address instead of one.
+    pub fn open_in_groups(
+        client: &Path,
+        server: &Path,
+        address: Ipv4Addr,
+        count: u32,
+        per_client: u32,
+    ) -> io::Result<Self> {
         let (_, hard_limit) = getrlimit(Resource::RLIMIT_NOFILE)?;
         setrlimit(Resource::RLIMIT_NOFILE, hard_limit, hard_limit)?;
 
-        let clients: Vec<Ipv4Addr> =
-            (0..count).map(|index| Ipv4Addr::from_bits(FIRST_CLIENT.to_bits() + index)).collect();
+        let source = |index| {
+            SocketAddrV4::new(
+                Ipv4Addr::from_bits(FIRST_CLIENT.to_bits() + index / per_client),
+                client_port(index),
+            )
+        };
+        let clients: Vec<SocketAddrV4> = (0..count).map(source).collect();
         let mut batches = Vec::new();
         for (port, clients) in (FIRST_PORT..).zip(clients.chunks(CONNECTIONS_PER_BATCH as usize)) {
             let batch = start_batch(Endpoints {
@@ -124,7 +140,7 @@ fn open_batch(endpoints: &Endpoints) -> io::Result<Vec<Connection>> {
     let mut connections = Vec::new();
     for &address in &endpoints.clients {
         let client = socket(AddressFamily::Inet, SockType::Stream, SockFlag::SOCK_CLOEXEC, None)?;
-        bind(client.as_raw_fd(), &SockaddrIn::from(SocketAddrV4::new(address, client_port(address))))?;
+        bind(client.as_raw_fd(), &SockaddrIn::from(address))?;
         connect(client.as_raw_fd(), &SockaddrIn::from(endpoints.server))?;
         connections.push(Connection { client: client.into(), server: listener.accept()?.0 });
     }
@@ -132,8 +148,8 @@ fn open_batch(endpoints: &Endpoints) -> io::Result<Vec<Connection>> {
 }
 
 /// Spreads the clients over the ports, because the kernel keeps one list of sockets for each port.
-fn client_port(address: Ipv4Addr) -> u16 {
-    1024 + (address.to_bits() % 30_000) as u16
+fn client_port(index: u32) -> u16 {
+    1024 + (index % 30_000) as u16
 }
 
 fn count_broken(connections: &mut [Connection]) -> usize {

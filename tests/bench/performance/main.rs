@@ -29,6 +29,7 @@ mod scripts;
 mod sessions;
 mod steady;
 mod table;
+mod waiting;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -45,7 +46,7 @@ use crate::rounds::ROUNDS;
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | scorecard [ipv6] [EVENT...] | \
     outage [variants] [ROUNDS] | \
     connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | connections long | \
-    accept_rate [ROUNDS] | failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
+    accept_rate [ROUNDS] | waiting | failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
     steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
     daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
     sessions [SECONDS] | probes [SECONDS]]";
@@ -61,6 +62,7 @@ const ALL: &[&str] = &[
     "connections many 3",
     "connections long",
     "accept_rate",
+    "waiting",
     "failover",
     "hiccups",
     "hiccups proxy-pause 4s 6s 9s 20",
@@ -99,6 +101,8 @@ fn main() -> ExitCode {
         [connections::TRIAL, scenario] => connections::trial_main(scenario),
         ["accept_rate", rounds @ ..] => accept_rate::run(number_or(rounds, ROUNDS)?),
         [accept_rate::TRIAL, setup] => accept_rate::trial_main(setup),
+        ["waiting"] => waiting::run(),
+        [waiting::TRIAL, scenario] => waiting::trial_main(scenario),
         ["failover", arguments @ ..] => {
             let (names, runs) = names_and_count(arguments, 10)?;
             failover::run(&names, runs)
