@@ -16,7 +16,7 @@ mod networkd;
 mod peer_probes;
 mod ports;
 mod probe_sockets;
-mod reset_tests;
+mod resets;
 mod routes;
 mod run;
 mod skips;
@@ -92,7 +92,7 @@ pub fn observe(
         observation.proxying = proxying(plan, interfaces);
         observation.ipvs_backup_only = sysctl::read("net/ipv4/vs/backup_only").ok().map(|value| value != "0");
         observation.listeners = listeners::read();
-        observation.reset_tests = reset_tests::run(plan, &observation.listeners);
+        observation.reset_tests = resets::run(plan, &observation.listeners);
         observation.tracks_only_from_syn =
             sysctl::read("net/netfilter/nf_conntrack_tcp_loose").is_ok_and(|value| value == "0");
         observation.networkd_files = networkd::files_without_keep_configuration(interfaces);

@@ -271,7 +271,7 @@ fn peer_stopped() {
     insta::assert_snapshot!(node.output(), @r"
     web (eth0, VRID 51, multicast): held by lb1, without a standby
       cause: web has no standby: 192.0.2.2 is unknown (connection refused)
-      action: Start vrrpd on 192.0.2.2 if it is not running. Otherwise, check that the `metrics` line there has 192.0.2.2:9165, and that its firewall allows TCP port 9165 from this node.
+      action: Start vrrpd on 192.0.2.2 if it is not running. Otherwise, check that it listens at 192.0.2.2:9165 (`ss -ltn`), and that its firewall allows TCP port 9165 from this node.
     0 errors, 0 warnings
     exit status 0
     ");
