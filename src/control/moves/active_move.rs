@@ -42,7 +42,7 @@ pub(super) struct ActiveMove {
     /// `None` if no client probe verifies the command.
     kind: Option<MoveKind>,
     /// Whether the command should be verified, but cannot be without `nodes`.
-    lacks_observers: bool,
+    is_unverified: bool,
     names: Vec<String>,
     /// The value of `--to`.
     to: Option<String>,
@@ -87,8 +87,11 @@ impl ActiveMove {
     ) -> Self {
         // Only other nodes can probe the VIPs that return to this one.
         let lacks_observers = kind.is_some_and(|kind| !kind.moves_away()) && !cx.layout.has_nodes();
+        // Like `switchover`, `switchover --back` mentions no verification to a site without client probes.
+        let is_unverified =
+            lacks_observers && (kind == Some(MoveKind::MaintenanceOff) || cx.layout.has_client_probes());
         let kind = kind.filter(|_| !lacks_observers);
-        let mut active = Self { to, lacks_observers, ..Self::new(kind, &command, cx) };
+        let mut active = Self { to, is_unverified, ..Self::new(kind, &command, cx) };
         let precheck = if is_forced {
             Precheck::Execute(command)
         } else {
@@ -114,7 +117,7 @@ impl ActiveMove {
         Self {
             id: command.id,
             kind,
-            lacks_observers: false,
+            is_unverified: false,
             names: command.names.clone(),
             to: None,
             groups: if kind.is_some() { cx.layout.select(&command.names) } else { BTreeSet::new() },
@@ -309,7 +312,7 @@ impl ActiveMove {
     /// Begins the verification of the executed command, or replies if there is nothing to verify.
     fn conclude(&mut self, conclusion: Conclusion, cx: &mut Context<'_>) {
         let outcome = conclusion.unverified_outcome();
-        if self.lacks_observers && outcome.is_success() {
+        if self.is_unverified && outcome.is_success() {
             return self.finish(unprobed(&conclusion), cx);
         }
         let Some(kind) = self.kind else { return self.finish(outcome, cx) };
