@@ -16,6 +16,7 @@ use vrrpd_proto::health::Problem;
 use vrrpd_sys::kernel;
 
 use super::admin_state::{AdminStore, AfterWrite};
+use super::cut_connections::CutConnections;
 use super::socket::{CommandId, CommandSocket, Received, Requester};
 use crate::daemon::process::pid_paths::PidPaths;
 use crate::daemon::subprocess::supervised::sleep_until;
@@ -26,6 +27,7 @@ pub(crate) struct Commands {
     socket: CommandSocket,
     admin_state: AdminStore,
     moves: Moves,
+    cut_connections: CutConnections,
     /// Commands that the VRRP process has not answered yet.
     awaiting_vrrp: Vec<CommandId>,
 }
@@ -72,6 +74,7 @@ impl Commands {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
             admin_state: AdminStore::load(paths),
             moves: Moves::new(records),
+            cut_connections: CutConnections::default(),
             awaiting_vrrp: Vec::new(),
         }
     }
@@ -84,6 +87,7 @@ impl Commands {
     pub(crate) fn configure(&mut self, model: &Model) {
         self.open_socket(&model.global);
         self.moves.configure(model);
+        self.cut_connections.configure(model);
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.
@@ -94,10 +98,14 @@ impl Commands {
     /// Whether an operator command or a write of the maintenance file is in progress that an upgrade would
     /// interrupt.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.awaiting_vrrp.is_empty() || self.moves.is_busy() || self.admin_state.is_writing()
+        !self.awaiting_vrrp.is_empty()
+            || self.moves.is_busy()
+            || self.cut_connections.is_counting()
+            || self.admin_state.is_writing()
     }
 
-    pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
+    pub(crate) fn reply(&mut self, id: CommandId, mut outcome: Outcome) {
+        self.cut_connections.complete(id, &mut outcome);
         self.socket.reply(id, outcome);
     }
 
@@ -117,6 +125,10 @@ impl Commands {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
             () = sleep_until(self.moves.deadline()) => None,
+            request = self.cut_connections.next() => {
+                self.moves.begin(kernel::now(), request?);
+                None
+            }
             (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
@@ -175,7 +187,8 @@ impl Commands {
             }
         };
         let command = OperatorCommand { id, names, action, info: Arc::new(info) };
-        self.moves.begin(kernel::now(), MoveRequest { command, kind, to, is_forced });
+        let request = self.cut_connections.begin(MoveRequest { command, kind, to, is_forced })?;
+        self.moves.begin(kernel::now(), request);
         None
     }
 

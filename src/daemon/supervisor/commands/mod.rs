@@ -1,6 +1,7 @@
 //! Operator commands: the socket that receives them, their replies, and the administrative state that they change.
 
 mod admin_state;
+mod cut_connections;
 mod dispatch;
 mod socket;
 
