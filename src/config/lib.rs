@@ -52,7 +52,7 @@ pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};
 pub use self::problem_kind::ProblemKind;
-pub use self::read::{read, read_offline, read_update};
+pub use self::read::{read, read_offline, read_text, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
 pub use self::setting::Setting;

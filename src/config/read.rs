@@ -14,6 +14,7 @@ use crate::problem_kind::ProblemKind;
 use crate::problems::Problems;
 use crate::reading::Reading;
 use crate::request::{Level, Request};
+use crate::source::memory::Memory;
 use crate::source::{Disk, FileSource, Files, RecordingDisk};
 use crate::tree::Tree;
 use crate::{keyword, source, validate};
@@ -29,6 +30,11 @@ pub fn read(request: &Request<'_>) -> Reading {
 /// Reads and validates a configuration from `source`, without inspecting this host.
 pub fn read_offline(request: &Request<'_>, source: &FileSource) -> Reading {
     read_from(source, request, &Offline)
+}
+
+/// Reads a configuration that the program has generated, without checking it against this host.
+pub fn read_text(text: &str) -> Reading {
+    read_from(&Memory::of(text.as_bytes()), &Request::offline(Path::new(Memory::MAIN)), &Offline)
 }
 
 /// Reads a configuration for a running daemon, skipping the virtual servers that have not changed.

@@ -39,9 +39,9 @@ pub use server::{
 pub use service::{ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery};
 pub use snmp::Agent;
 pub use state::{
-    AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
-    NodeCondition, PollRound, RaisedAlert, ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
-    state_number,
+    AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceRecord,
+    InstanceTransition, NodeCondition, OutageLog, PollRound, RaisedAlert, ServerHistory, ServerRecord,
+    StatusBatch, TrackScriptStatus, state_number,
 };
 
 #[cfg(test)]

@@ -33,9 +33,9 @@ pub enum Query {
         #[arg(long)]
         json: bool,
     },
-    /// Explain the current state and recent state changes
+    /// Explain the current state, recent outages and state changes
     ///
-    /// Prints the reason for the state of an instance or virtual server, its health problems, and its recent state changes with
+    /// Prints the reason for the state of an instance or virtual server, its health problems, and its recent outages and state changes with
     /// their causes.
     Why {
         /// An instance, sync group, VIP or virtual server [default: the only instance, or else the whole node]

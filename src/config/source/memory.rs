@@ -1,4 +1,4 @@
-//! In-memory configuration files for tests and fuzz targets.
+//! In-memory configuration files for generated configurations, tests and fuzz targets.
 
 use std::path::{Path, PathBuf};
 

@@ -12,6 +12,7 @@ mod monitors;
 mod moves;
 mod nodes;
 mod open_enum;
+mod outage;
 mod reply;
 mod selector;
 mod services;
@@ -35,6 +36,7 @@ pub use hiccup::Hiccup;
 pub use monitors::{Check, ClientProbe, Monitors, TrackFile, TrackProcess};
 pub use moves::LastMove;
 pub use nodes::{ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
+pub use outage::PastOutage;
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
 pub use selector::matches_server_name;
@@ -43,7 +45,8 @@ pub(crate) use services::SERVICE_STATES;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub use states::{
     BfdState, CheckOutcome, CheckState, ClientProbeState, DrainRole, HistoryState, InstanceState, MoveState,
-    OwnTestState, RealServerState, ReportedRank, ReportedServiceState, Verification, VirtualServerState,
+    OutageEvidence, OutageKind, OwnTestState, RealServerState, ReportedRank, ReportedServiceState,
+    Verification, VirtualServerState,
 };
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,

@@ -311,6 +311,28 @@ impl MoveState {
     }
 }
 
+open_enum! {
+    /// The kind of an outage.
+    OutageKind {
+        /// Any other outage.
+        Outage = "outage",
+        /// The master has recovered within 3 s.
+        Hiccup = "hiccup",
+    }
+}
+
+open_enum! {
+    /// What shows the duration of an outage.
+    OutageEvidence {
+        /// Measured by a `client_probe`, to within its interval.
+        ClientProbe = "client_probe",
+        /// Estimated from the runs of a check on the master.
+        Check = "check",
+        /// Estimated from the time without adverts.
+        Adverts = "adverts",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -17,6 +17,7 @@ use super::health::{Health, Problem};
 use super::hiccup::Hiccup;
 use super::monitors::Monitors;
 use super::moves::LastMove;
+use super::outage::PastOutage;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
 use super::states::InstanceState;
@@ -298,6 +299,9 @@ pub struct InstanceExplanation {
     /// What the instance tracks.
     #[serde(flatten)]
     pub monitors: Monitors,
+    /// Recent outages and hiccups, newest first.
+    #[serde(default)]
+    pub outages: Vec<PastOutage>,
     /// Recent state changes, newest first.
     pub changes: Vec<Change>,
     /// Why BFD sessions that the instance tracks are not up.
@@ -310,6 +314,9 @@ pub struct InstanceExplanation {
 pub struct NodeExplanation {
     #[serde(flatten)]
     pub node: Node,
+    /// Recent outages and hiccups, newest first.
+    #[serde(default)]
+    pub outages: Vec<PastOutage>,
     /// The latest state changes of all instances and virtual servers, newest first.
     #[serde(default)]
     pub changes: Vec<Change>,

@@ -47,8 +47,14 @@ pub(super) fn write(
     }
 
     delays(out, &cache.global().delays);
-    out.counter("vrrpd_connections_reset_total", "TCP connections reset before the removal of their VIP.")
+    out.counter("vrrpd_connections_reset_total", "TCP connections reset, so that their clients reconnect.")
         .sample(&[], cache.global().connections_reset);
+
+    let mut family = out.counter("vrrpd_outage_seconds_total", "Duration of the outages that have ended.");
+    for (described, _) in instances {
+        let seconds = cache.outages.total(described.identity).as_secs_f64();
+        family.sample(&[("name", &described.name)], format_args!("{seconds:.3}"));
+    }
 }
 
 fn daemon(out: &mut Exposition, cache: &StateCache) {

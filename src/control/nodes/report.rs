@@ -14,6 +14,7 @@ use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::track::{FailureKind, Flow, ProbePath};
 use vrrpd_proto::vrrp::State;
 
+use super::outage_record::SharedRecord;
 use crate::api::{
     CheckState, ClientProbeState, InstanceState, OwnTestState, ReportedRank, ReportedServiceState, SCHEMA,
     Timestamp,
@@ -46,6 +47,9 @@ pub struct NodeReport {
     /// their state is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drained_servers: Option<Vec<DrainedServer>>,
+    /// The node's own recent observations of outages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outages: Vec<SharedRecord>,
     /// The settings that `vrrpd check --cluster` compares.
     pub settings: NodeSettings,
 }

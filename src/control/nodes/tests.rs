@@ -121,6 +121,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         instances: instances.collect(),
         checks: Vec::new(),
         drained_servers: None,
+        outages: Vec::new(),
         settings,
     }
 }

@@ -10,7 +10,7 @@ use crate::api::{
 const OPERATOR: &str = "an operator";
 /// Precedes the operator's name and reason in the cause of an instance's state change. The history file stores that
 /// cause as one text, also in earlier versions.
-const REQUESTED_BY: &str = "requested by ";
+pub(crate) const REQUESTED_BY: &str = "requested by ";
 
 /// A reply, or a part of one, that may show who gave a command, and why.
 pub(crate) trait Anonymize {

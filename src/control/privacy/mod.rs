@@ -5,6 +5,6 @@ mod anonymize;
 mod audience;
 mod reveal;
 
-pub(crate) use anonymize::Anonymize;
+pub(crate) use anonymize::{Anonymize, REQUESTED_BY};
 pub(crate) use audience::{Audience, Client, OutputPolicy};
 pub(crate) use reveal::Reveal;

@@ -256,7 +256,7 @@ async fn page_response(service: &ControlService, client: &Client) -> Response {
 
 async fn report_response(service: &ControlService) -> Response {
     if service.refresh(Needs::Report, MAX_REPORT_AGE).await {
-        http::json(200, &service.cache().node_report())
+        http::json(200, &service.cache().report_with_outages())
     } else {
         http::json(503, &ErrorBody::vrrp_unresponsive())
     }

@@ -19,7 +19,9 @@ use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
 use crate::api::{Change, ErrorBody, Node, VipStatus};
 use crate::connection_list::EncodedList;
-use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
+use crate::state::{
+    Description, InstanceRecord, InstanceTransition, PollRound, StateCache, poll_round, server_change,
+};
 
 /// Number of state changes queued for a slow subscriber.
 const EVENT_QUEUE_LEN: usize = 1024;
@@ -184,6 +186,18 @@ impl ControlService {
                 let _ = self.bus_events.send(InstanceEvent::Entered(identity, transition.state));
             }
             self.queue_trap(|cache| TrapEvent::Changed(transition.clone(), group_changed(cache, transition)));
+        }
+    }
+
+    /// Records this node's observations of outages, and has the other nodes fetch them at once.
+    pub fn publish_outages(&self, records: &[InstanceRecord]) {
+        let mut cache = self.cache.borrow_mut();
+        for record in records {
+            cache.outages.add(record);
+        }
+        if cache.nodes.is_enabled() {
+            cache.nodes.record_change();
+            self.polls.nodes.request();
         }
     }
 

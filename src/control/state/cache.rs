@@ -2,6 +2,7 @@
 //! recent state changes.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use super::history::MAX_CHANGES;
 use super::identity::Identity;
 use super::node_alerts::RaisedAlerts;
 use super::nodes::PolledNodes;
+use super::outages::{self, InstanceRecord, OutageLog};
 use super::resolved_outages::ResolvedOutages;
 use super::servers::ServerCache;
 use super::status_view::{StatusView, weight};
@@ -32,7 +34,7 @@ use crate::mib::Links;
 use crate::mib::objects::Objects;
 use crate::mib::value::Oid;
 use crate::moves::MoveStatus;
-use crate::nodes::OverviewCache;
+use crate::nodes::{NodeReport, OverviewCache};
 
 pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 /// Limit on the state changes that are buffered during a reload, until the new configuration arrives. It
@@ -56,6 +58,9 @@ pub struct StateCache {
     /// Recent state changes of each instance, oldest first.
     changes: FxHashMap<Arc<str>, VecDeque<Change>>,
     earlier_runs: EarlierRuns,
+    pub outages: OutageLog,
+    /// The records of other nodes that the supervisor has yet to save.
+    unsaved_outages: Vec<InstanceRecord>,
     pub virtual_servers: ServerCache,
     pub nodes: PolledNodes,
     pub(super) overview: OverviewCache,
@@ -81,6 +86,7 @@ impl StateCache {
         let previous = std::mem::replace(&mut self.description, description).instances;
         let instances = &self.description.instances;
         self.by_identity = instances.iter().enumerate().map(|(index, one)| (one.identity, index)).collect();
+        self.outages.configure(self.by_identity.keys().copied());
         let mut new_names: FxHashMap<String, Arc<str>> = FxHashMap::default();
         let mut removed = Vec::new();
         for one in previous {
@@ -204,6 +210,30 @@ impl StateCache {
         let found: Vec<_> =
             matching.map(|(index, one)| (index, one.name.clone())).take(MAX_MATCHES + 1).collect();
         (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
+    }
+
+    /// Records the result of a poll of the node at `address`, and adds the outages that it has observed.
+    pub fn record_poll(&mut self, address: SocketAddr, mut result: Result<NodeReport, String>) {
+        if let Ok(report) = &mut result
+            && report.daemon_id != self.nodes.daemon_id()
+        {
+            // Nodes often share a `router_id`.
+            let is_ambiguous = report.node == self.description.node;
+            let observer = if is_ambiguous { address.ip().to_string() } else { report.node.clone() };
+            let shared = std::mem::take(&mut report.outages);
+            for record in
+                outages::import(shared, &observer, report.at, self.now(), &self.description.instances)
+            {
+                if self.outages.add(&record) {
+                    self.unsaved_outages.push(record);
+                }
+            }
+        }
+        self.nodes.record(address, result);
+    }
+
+    pub fn take_unsaved_outages(&mut self) -> Vec<InstanceRecord> {
+        std::mem::take(&mut self.unsaved_outages)
     }
 
     /// Replaces the list of the node's health problems.

@@ -200,6 +200,7 @@ pub(crate) fn node_report<'a>(
         instances: reports,
         checks: checks.map(|check| CheckReport { name: check.name, state: check.state }).collect(),
         drained_servers: cache.virtual_servers.drained(),
+        outages: Vec::new(),
         settings,
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.

@@ -29,7 +29,7 @@ struct Entry {
     view: NodeView,
     /// Whether the address belongs to this daemon, and is therefore not polled.
     is_own: bool,
-    /// Whether a command has changed this node since the address was last polled.
+    /// Whether this node has changed since the address was last polled.
     is_uninformed: bool,
     /// The last report, and when it first arrived.
     last: Option<(Arc<NodeReport>, Timestamp)>,
@@ -103,14 +103,14 @@ impl PolledNodes {
         }
     }
 
-    /// Records that a command has changed this node, which the next poll of each other node must announce.
-    pub fn record_command(&mut self) {
+    /// Records that a command or an outage has changed this node, which the next poll of each other node must announce.
+    pub fn record_change(&mut self) {
         for entry in &mut self.entries {
             entry.is_uninformed = true;
         }
     }
 
-    /// Returns whether this poll of `address` must announce a command.
+    /// Returns whether this poll of `address` must announce a change.
     pub fn take_announcement(&mut self, address: SocketAddr) -> bool {
         let entry = self.entries.iter_mut().find(|entry| entry.view.address == address);
         entry.is_some_and(|entry| std::mem::take(&mut entry.is_uninformed))

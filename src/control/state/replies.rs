@@ -18,16 +18,20 @@ use super::flapping::Flapping;
 use super::history::MAX_CHANGES;
 use super::monitors;
 use super::node_report::node_report;
+use super::outages;
 use super::own_instances::own_instances;
 use super::role_failures::RoleFailures;
 use super::server_failures::{server_failure, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, ErrorCode, Explanation, Health, Instance, InstanceExplanation, Node,
-    NodeExplanation, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, Verification,
-    VipStatus, VirtualServer,
+    NodeExplanation, PastOutage, Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable,
+    Verification, VipStatus, VirtualServer,
 };
 use crate::nodes::{GroupObservation, InstanceReport, NodeReport, NodeView, escape, local_verdicts, observe};
 use crate::privacy::{Audience, Client};
+
+/// Limit on the outages in a reply.
+const MAX_OUTAGES: usize = 20;
 
 impl StateCache {
     /// Returns what `client` may see under the current configuration.
@@ -92,10 +96,12 @@ impl StateCache {
             let instance = node.instances.swap_remove(position);
             let changes = self.changes_of(&instance.name).rev().cloned();
             let changes = changes.chain(self.earlier_changes_of(&instance.name)).take(MAX_CHANGES).collect();
+            let changes = self.with_causes_of_others(changes);
             return Explanation::Instance(Box::new(InstanceExplanation {
                 schema: SCHEMA,
                 vips: node.vips.into_iter().filter(|vip| vip.name == instance.name).collect(),
                 health: node.health,
+                outages: self.recent_outages(std::slice::from_ref(&instance), MAX_OUTAGES),
                 changes,
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
                 monitors: node.monitors,
@@ -116,10 +122,41 @@ impl StateCache {
                 health: node.health,
             });
         }
-        Explanation::Node(NodeExplanation { changes: self.recent_changes(&node, MAX_CHANGES), node })
+        Explanation::Node(NodeExplanation {
+            outages: self.recent_outages(&node.instances, MAX_OUTAGES),
+            changes: self.recent_changes(&node, MAX_CHANGES),
+            node,
+        })
     }
 
-    /// Returns what this node tells other nodes about itself.
+    /// Returns the latest outages of `instances`, newest first.
+    pub(crate) fn recent_outages(&self, instances: &[Instance], limit: usize) -> Vec<PastOutage> {
+        let names: HashSet<&str> = instances.iter().map(|instance| instance.name.as_str()).collect();
+        let mut found = Vec::new();
+        for instance in self.description().instances.iter().filter(|one| names.contains(one.name.as_str())) {
+            let records = self.outages.of(instance.identity);
+            found.extend(outages::combine(&instance.name, records, &self.description().node));
+        }
+        found.sort_by_key(|outage| Reverse(outage.since));
+        found.truncate(limit);
+        found
+    }
+
+    /// Adds to each takeover why the previous master has left, if its report has shown that.
+    fn with_causes_of_others(&self, mut changes: Vec<Change>) -> Vec<Change> {
+        for instance in &self.description().instances {
+            outages::explain_takeovers(&instance.name, self.outages.of(instance.identity), &mut changes);
+        }
+        changes
+    }
+
+    /// Returns the reply of `/v1/node`.
+    pub(crate) fn report_with_outages(&self) -> NodeReport {
+        let outages = outages::shared_records(&self.outages, &self.description().instances);
+        NodeReport { outages, ..self.node_report() }
+    }
+
+    /// Returns the current state of this node, as it is compared with the reports of the others.
     pub(crate) fn node_report(&self) -> NodeReport {
         node_report(self, self.instances(), self.description().settings.clone())
     }
@@ -260,7 +297,7 @@ impl StateCache {
         all.extend(&earlier);
         // The clock may have been set back since an earlier run.
         all.sort_by_key(|change| (change.earlier_run, Reverse(change.at)));
-        all.into_iter().take(limit).cloned().collect()
+        self.with_causes_of_others(all.into_iter().take(limit).cloned().collect())
     }
 
     fn unknown_name(&self, name: &str) -> ErrorBody {

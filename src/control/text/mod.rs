@@ -8,6 +8,7 @@ pub(crate) mod format;
 pub(crate) mod instances;
 pub(crate) mod monitors;
 pub(crate) mod nodes;
+pub(crate) mod outages;
 pub(crate) mod problems;
 pub(crate) mod services;
 pub(crate) mod state_tones;

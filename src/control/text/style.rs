@@ -47,6 +47,11 @@ impl Tone {
 }
 
 impl Style {
+    /// Returns the style for text that will be indented by `columns`.
+    pub(super) fn indented(self, columns: usize) -> Self {
+        Self { width: self.width.map(|width| width.saturating_sub(columns)), ..self }
+    }
+
     /// No color and no wrapping, for pipes and files.
     pub const PLAIN: Self = Self { color: false, width: None };
 

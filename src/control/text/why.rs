@@ -1,22 +1,22 @@
-//! Formats `vrrpd why`: the problems, the state in sentences, and the recent state changes with their causes.
+//! Formats `vrrpd why`: the problems, the state in sentences, and the recent outages and state changes with their causes.
 
 use std::slice;
 
 use chrono::{DateTime, Utc};
 
 use vrrpd_model::text::quote;
-use vrrpd_proto::drain::GRACE_PERIOD;
 use vrrpd_proto::health::Severity;
 use vrrpd_proto::takeover::fence::describe_wait;
+use vrrpd_proto::track::RECOVERY_TIME;
 
 use super::drain::describe_drain;
 use super::format::{cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
 use super::style::Style;
-use super::{admin, changes, monitors, problems, services, status, vips, virtual_servers};
+use super::{admin, changes, monitors, outages, problems, services, status, vips, virtual_servers};
 use crate::api::{
-    BfdProblem, Change, EndedOutage, Explanation, Health, Hiccup, Instance, InstanceExplanation,
-    InstanceState, MoveState, NodeExplanation, Quorum, ServerExplanation, VipStatus, VirtualServer, Weight,
+    BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, InstanceState, MoveState,
+    NodeExplanation, Quorum, ReportedRank, ServerExplanation, VirtualServer, Weight,
 };
 use crate::diagnosis::{Diagnosis, Evidence, is_local_failure};
 
@@ -45,8 +45,6 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
     }
     lines.extend(instance_details(instance));
     lines.extend(last_move(instance));
-    lines.extend(hiccups(instance));
-    lines.extend(why.vips.iter().filter_map(ended_outage));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
 
     paragraphs([
@@ -55,6 +53,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
         sentences(lines, style),
         monitors::tables(&monitors::without_causes(&why.monitors, &diagnosis), now, style),
         services::table(instances, style),
+        outages::table(&why.outages, style),
         changes::table(changes, style),
     ])
 }
@@ -76,7 +75,8 @@ fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
     ])
 }
 
-fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>, style: Style) -> String {
+fn node(why: &NodeExplanation, now: DateTime<Utc>, style: Style) -> String {
+    let NodeExplanation { node, changes, .. } = why;
     let mut lines = Vec::new();
     let health = &node.health;
     for instance in node.instances.iter().take(MAX_EXPLAINED) {
@@ -86,9 +86,12 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
-    lines.extend(node.instances.iter().flat_map(hiccups).take(MAX_EXPLAINED));
-    lines.extend(node.vips.iter().filter_map(ended_outage).take(MAX_EXPLAINED));
-    paragraphs([status::opening(node, now, style), sentences(lines, style), changes::table(changes, style)])
+    paragraphs([
+        status::opening(node, now, style),
+        sentences(lines, style),
+        outages::table(&why.outages, style),
+        changes::table(changes, style),
+    ])
 }
 
 /// Describes a move that is being verified or has failed, for an operator whose command was interrupted.
@@ -102,26 +105,6 @@ fn last_move(instance: &Instance) -> Vec<String> {
     let mut lines = vec![format!("The last move of {name} failed at {}", time(at))];
     lines.extend(last.message.lines().map(|line| line.trim_end_matches('.').to_owned()));
     lines
-}
-
-/// Describes the hiccups of an instance, the latest first. A pause can be too long for that term.
-fn hiccups(instance: &Instance) -> Vec<String> {
-    let mut lines = Vec::new();
-    for Hiccup { at, seconds, detail, .. } in instance.hiccups.iter().rev() {
-        let event = if *seconds <= GRACE_PERIOD.as_secs_f64() { "had a hiccup" } else { "was interrupted" };
-        lines.push(format!("{} {event} at {}: {detail}", instance.name, time(*at)));
-    }
-    lines
-}
-
-fn ended_outage(vip: &VipStatus) -> Option<String> {
-    let EndedOutage { holder, observer, since, until, error } = vip.last_outage.as_deref()?;
-    Some(format!(
-        "The client probe of {} from {observer} was failing from {} until {}, while {holder} was MASTER: {error}",
-        vip.name,
-        time(*since),
-        time(*until)
-    ))
 }
 
 fn sentences(lines: Vec<String>, style: Style) -> String {
@@ -189,6 +172,10 @@ fn instance_details(instance: &Instance) -> Vec<String> {
         lines.push(format!(
             "The effective priority is {priority}: {configured_priority} configured, {weights}"
         ));
+    }
+    if instance.rank == Some(ReportedRank::Recovering) {
+        let seconds = RECOVERY_TIME.as_secs();
+        lines.push(format!("The rank is recovering until the probe has passed for {seconds} s"));
     }
     lines.extend(takeover_condition(instance));
     lines

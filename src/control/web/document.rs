@@ -75,7 +75,8 @@ pub(crate) fn document(
         servers::write(&mut out, node, now);
 
         let mut changes = cache.recent_changes(node, usize::MAX);
-        timeline::write(&mut out, audience, &node.instances, &changes, now);
+        let outages = cache.recent_outages(&node.instances, usize::MAX);
+        timeline::write(&mut out, audience, &node.instances, &changes, &outages, now);
         changes.truncate(MAX_CHANGES);
         instances::changes(&mut out, &audience.view(changes));
     }

@@ -9,9 +9,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::html::Html;
 use super::table::class;
-use crate::api::{Change, HistoryState, Instance, Timestamp};
+use crate::api::{Change, HistoryState, Instance, PastOutage, Timestamp};
 use crate::privacy::Audience;
-use crate::text::{Tone, format};
+use crate::text::{self, Tone, format};
 
 const SPAN: TimeDelta = TimeDelta::hours(24);
 /// The number of intervals into which the labels divide the time axis.
@@ -19,12 +19,13 @@ const AXIS_INTERVALS: i32 = 4;
 /// Limit on the bars that the page shows.
 const MAX_BARS: usize = 50;
 
-/// Writes the timeline. `changes` are those of the whole node, newest first.
+/// Writes the timeline. `changes` and `outages` are those of the whole node, newest first.
 pub(super) fn write(
     out: &mut Html,
     audience: Audience,
     instances: &[Instance],
     changes: &[Change],
+    outages: &[PastOutage],
     now: DateTime<Utc>,
 ) {
     let mut by_name: HashMap<&str, Vec<&Change>> = HashMap::new();
@@ -42,7 +43,9 @@ pub(super) fn write(
     axis(out, now);
     for (name, changes) in rows.iter().take(MAX_BARS) {
         let changes: Vec<Change> = changes.iter().copied().cloned().collect();
-        row(out, name, &audience.view(changes), now);
+        let is_shown = |outage: &&PastOutage| outage.name == *name && outage.since.0 > now - SPAN;
+        let outages: Vec<&PastOutage> = outages.iter().filter(is_shown).collect();
+        row(out, name, &audience.view(changes), &outages, now);
     }
     legend(out);
     out.markup("</div>\n");
@@ -67,10 +70,11 @@ fn legend(out: &mut Html) {
         out.element("<span><i class=\"swatch ", class(Tone::of_state(state)), "\"></i>");
         out.element("", state.to_ascii_uppercase(), "</span>");
     }
+    out.markup("<span><i class=\"swatch outage\"></i>outage</span>");
     out.markup("<span><i class=\"swatch unrecorded\"></i>not recorded</span></small>\n");
 }
 
-fn row(out: &mut Html, name: &str, changes: &[Change], now: DateTime<Utc>) {
+fn row(out: &mut Html, name: &str, changes: &[Change], outages: &[&PastOutage], now: DateTime<Utc>) {
     out.element("<h3>", name, " ");
     out.element("<small>", format::count(count_recent(changes, now), "state change"), "</small></h3>");
     out.element("<div><svg class=\"unrecorded\" role=\"img\" aria-label=\"States of ", name, "\">");
@@ -81,7 +85,16 @@ fn row(out: &mut Html, name: &str, changes: &[Change], now: DateTime<Utc>) {
     for (change, end) in periods {
         period(out, change, end, now);
     }
+    for outage in outages {
+        outage_mark(out, outage, now);
+    }
     out.markup("</svg>");
+    if let Some(last) = outages.first() {
+        let seconds: f64 = outages.iter().map(|outage| outage.seconds).sum();
+        out.element("<small><b>", format::count(outages.len(), "outage"), "</b>, ");
+        out.element("", format_args!("{seconds:.1} s in all. The last one: "), "");
+        out.element("", describe_outage(last), "</small>");
+    }
     let moves_vips =
         |change: &&Change| change.to == HistoryState::Master || change.from == Some(HistoryState::Master);
     // After a failback, the cause of the failover is in the change before the last.
@@ -114,6 +127,25 @@ fn period(out: &mut Html, change: &Change, end: DateTime<Utc>, now: DateTime<Utc
     out.markup("</g>");
 }
 
+/// Draws an outage below the bar. A mark at its start keeps a short one visible.
+fn outage_mark(out: &mut Html, outage: &PastOutage, now: DateTime<Utc>) {
+    let left = position(outage.since.0, now);
+    let width = (100.0 * outage.seconds / SPAN.as_seconds_f64()).min(100.0 - left);
+    out.element("<g class=\"outage\"><title>", describe_outage(outage), "</title>");
+    out.element("<rect x=\"", format_args!("{left:.2}"), "%\" y=\"110%\" height=\"30%\" ");
+    out.element("width=\"", format_args!("{width:.2}"), "%\"/>");
+    out.element("<circle cx=\"", format_args!("{left:.2}"), "%\" cy=\"125%\" r=\"4\"/></g>");
+}
+
+fn describe_outage(outage: &PastOutage) -> String {
+    let (duration, evidence) = (text::outages::duration(outage), text::outages::evidence(outage));
+    let resets = match outage.connections_reset {
+        0 => String::new(),
+        count => format!(", connections reset: {count}"),
+    };
+    format!("{duration} at {}, known from {evidence}{resets}; {}", format::time(outage.since), outage.cause)
+}
+
 /// Returns until when the state that `change` entered is known to have lasted. The history has no end for it if the
 /// daemon or host crashed, or if the changes before `next` have been dropped.
 fn end_of(change: &Change, next: Option<&Change>, now: DateTime<Utc>) -> DateTime<Utc> {
@@ -144,6 +176,7 @@ fn time_and_cause(change: &Change) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::{OutageEvidence, OutageKind};
     use crate::test_support::cluster::now;
 
     fn change(hours_ago: i64, from: Option<&str>, to: &str) -> Change {
@@ -165,7 +198,7 @@ mod tests {
 
     fn render(changes: &[Change]) -> String {
         let mut out = Html::default();
-        row(&mut out, "web", changes, now());
+        row(&mut out, "web", changes, &[], now());
         out.into_string()
     }
 
@@ -186,6 +219,28 @@ mod tests {
         assert_eq!(periods(&changes), ["0.00% 50.00%", "75.00% 25.00%", "50.00% 25.00%"]);
         let row = render(&changes);
         for part in ["2 state changes", "Left MASTER", ": &lt;12&gt;</small>"] {
+            assert!(row.contains(part), "{part} in {row}");
+        }
+    }
+
+    #[test]
+    fn an_outage_is_drawn_below_the_bar_with_its_escaped_cause() {
+        let outage = PastOutage {
+            name: "web".to_owned(),
+            kind: OutageKind::Outage,
+            since: Timestamp(now() - TimeDelta::hours(6)),
+            seconds: 864.0,
+            at_least: false,
+            known_from: vec![OutageEvidence::ClientProbe],
+            cause: "<lb2>".to_owned(),
+            connections_reset: 7,
+        };
+        let mut out = Html::default();
+        row(&mut out, "web", &[], &[&outage], now());
+        let row = out.into_string();
+        let rect = r#"<rect x="75.00%" y="110%" height="30%" width="1.00%"/>"#;
+        for part in [rect, "<b>1 outage</b>, 864.0 s in all", "(measured), connections reset: 7; &lt;lb2&gt;"]
+        {
             assert!(row.contains(part), "{part} in {row}");
         }
     }

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_control::moves::MoveStatus;
 use vrrpd_control::nodes::{GroupObservation, ReloadQuery, SwitchoverAnswer, SwitchoverQuery};
 use vrrpd_control::{
-    BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
-    ServerHistory, StatusBatch,
+    BusCommand, DaemonStatus, Description, History, InstanceRecord, InstanceTransition, OutageLog, PollRound,
+    RaisedAlert, ServerHistory, StatusBatch,
 };
 use vrrpd_model::units::Instant;
 use vrrpd_plan::ClusterFacts;
@@ -31,6 +31,7 @@ pub(crate) struct Start {
     /// The recent state changes of VRRP instances.
     pub(crate) history: History,
     pub(crate) server_history: ServerHistory,
+    pub(crate) outages: OutageLog,
     /// The daemon's own status: its reloads and the number of VRRP process restarts.
     pub(crate) daemon: DaemonStatus,
     /// The current status of all BFD sessions.
@@ -61,15 +62,17 @@ impl From<io::Error> for ConnectError {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ToControl {
     /// The first message to a new control process, with its initial state.
-    Start(Start),
+    Start(Box<Start>),
     /// A description of the configuration that a reload has just applied.
-    Configuration(Description),
+    Configuration(Box<Description>),
     /// The status of the daemon has changed.
     Daemon(DaemonStatus),
     /// The status of a batch of VRRP instances, in response to [`FromControl::Instances`].
     Instances(Packed<StatusBatch>),
     /// State changes of VRRP instances.
     Changes(Vec<InstanceTransition>),
+    /// This node's new and updated records of outages.
+    Outages(Vec<InstanceRecord>),
     /// Rejected VRRP packets, for SNMP traps.
     Rejections(Vec<RejectedAdvert>),
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
@@ -120,6 +123,8 @@ pub(crate) enum FromControl {
     BusCommand(BusCommand),
     /// What a periodic poll of the other nodes has shown.
     NodesPolled(PollRound),
+    /// Other nodes' records of outages, for the history.
+    Outages(Vec<InstanceRecord>),
     /// The response to [`ToControl::SwitchoverQuery`].
     SwitchoverAnswer(u32, SwitchoverAnswer),
     /// The response to [`ToControl::ReloadQuery`].

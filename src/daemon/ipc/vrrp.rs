@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint, Sources};
 use vrrpd_control::moves::ServiceWatch;
-use vrrpd_control::{Description, Identity, InstanceTransition, StatusBatch};
+use vrrpd_control::{Description, Identity, InstanceRecord, InstanceTransition, StatusBatch};
 use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::{Service, VirtualService};
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
@@ -394,6 +394,8 @@ pub(crate) enum FromVrrp {
     EtcdFallback(bool),
     /// State changes of instances.
     Changes(Vec<InstanceTransition>),
+    /// New and updated records of outages.
+    Outages(Vec<InstanceRecord>),
     /// Rejected packets, for SNMP traps.
     Rejections(Vec<RejectedAdvert>),
     /// All instances with an administrative state set by an operator; sent before the response to the command

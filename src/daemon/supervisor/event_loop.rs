@@ -342,6 +342,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::EtcdFallback(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::InstancesStopped
+                | FromVrrp::Outages(_)
                 | FromVrrp::Rejections(_)
                 | FromVrrp::Connections(_)
                 | FromVrrp::Instances { .. },

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::{InstanceTransition, ServerRecord};
+use vrrpd_control::{InstanceTransition, OutageLog, ServerRecord};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::RealServerOverride;
@@ -85,10 +85,12 @@ pub fn history(bytes: &[u8]) -> (Vec<InstanceTransition>, Vec<ServerRecord>) {
     let (again, damage) = format::decode(&rewritten);
     assert_eq!((again.len(), damage), (entries.len(), None));
     let (mut instances, mut servers) = (Vec::new(), Vec::new());
+    let mut outages = OutageLog::default();
     for entry in entries {
         match entry {
             Entry::Instance(change) => instances.push(change),
             Entry::Server(record) => servers.push(record),
+            Entry::Outage(record) => drop(outages.add(&record)),
         }
     }
     (instances, servers)

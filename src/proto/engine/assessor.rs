@@ -154,6 +154,7 @@ impl<'a> Assessor<'a> {
         let needs_member = matches!(instance.election().reason(), Reason::Fault | Reason::Services);
         let failed_member = needs_member.then(|| self.groups.failed_member(slot)).flatten();
         Circumstances {
+            since: self.instances.since(slot),
             id: self.instances.id(slot),
             instance,
             settings: &self.model.instances[slot],

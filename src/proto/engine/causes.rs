@@ -24,6 +24,8 @@ pub const MAX_CAUSE_LEN: usize = 600;
 pub(super) struct Circumstances<'a> {
     pub(super) id: InstanceId,
     pub(super) instance: &'a Instance,
+    /// When the instance entered its state. While it makes a change, this is the time of the previous one.
+    pub(super) since: Instant,
     /// The instance's newest settings, which match `host`.
     pub(super) settings: &'a VrrpInstance,
     pub(super) host: HostView<'a>,
@@ -237,7 +239,7 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
 }
 
 /// Describes a fault with the details that only the current state of the host has.
-fn describe_failure(fault: &Fault, host: &HostView<'_>) -> Redacted {
+pub(super) fn describe_failure(fault: &Fault, host: &HostView<'_>) -> Redacted {
     let described = match fault {
         Fault::Script(name) | Fault::Probes(name) => match host.check(name) {
             Some(check) => return describe_check(name, check),

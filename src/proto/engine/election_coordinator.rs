@@ -21,11 +21,11 @@ use super::environment::Environment;
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::group_health::GroupHealth;
-use super::hiccups::HiccupLog;
 use super::impairments::ImpairmentTable;
 use super::index::Index;
 use super::instances::{InstanceTable, Recipient, Removed};
 use super::leftover_search::LeftoverSearch;
+use super::outages::OutageWatch;
 use super::own_interfaces::parent_announcement;
 use super::pacing::Pacing;
 use super::reload::ReloadStep;
@@ -62,7 +62,7 @@ pub(super) struct ElectionCoordinator {
     causes: CauseMemory,
     vmac_wait: VmacWait,
     drains: DrainCoordinator,
-    hiccups: HiccupLog,
+    outages: OutageWatch,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -103,8 +103,12 @@ impl ElectionCoordinator {
         &self.drains
     }
 
-    pub(super) fn hiccups(&self) -> &HiccupLog {
-        &self.hiccups
+    pub(super) fn outages(&self) -> &OutageWatch {
+        &self.outages
+    }
+
+    pub(super) fn outages_mut(&mut self) -> &mut OutageWatch {
+        &mut self.outages
     }
 
     pub(super) fn masters(&self) -> Vec<Slot> {
@@ -168,8 +172,8 @@ impl ElectionCoordinator {
         cx: &mut Environment<'_>,
     ) {
         let (id, state) = (self.instances.id(slot), self.instances[slot].state());
+        self.explain_transition(slot, before, cx);
         self.instances.record_transition(slot, cx.now);
-        self.attach_cause(slot, cx);
 
         if state == State::Master {
             cx.operator.admin_mut().record_takeover(cx.now, id);
@@ -277,17 +281,18 @@ impl ElectionCoordinator {
         }
     }
 
-    /// Adds the root cause to the buffered notification of the state change that an instance has just made.
-    fn attach_cause(&mut self, slot: Slot, cx: &Environment<'_>) {
-        let Some(index) = self.instance_actions.iter().rposition(|action| action.transition().is_some())
-        else {
-            return;
-        };
-        let mut causes = std::mem::take(&mut self.causes);
-        let cause = causes.describe(cx.now, &self.assessor(cx).circumstances(slot));
+    /// Adds the root cause to the buffered notification of an instance's state change, and updates its outage.
+    fn explain_transition(&mut self, slot: Slot, before: Before, cx: &Environment<'_>) {
+        let index = self.instance_actions.iter().rposition(|action| action.transition().is_some());
+        let (mut causes, mut outages) = (std::mem::take(&mut self.causes), std::mem::take(&mut self.outages));
+        let circumstances = self.assessor(cx).circumstances(slot);
+        let cause = index.and_then(|_| causes.describe(cx.now, &circumstances));
+        outages.record_transition(cx.now, &circumstances, &self.impairments, before, cause.as_ref());
         self.causes = causes;
-        if let vrrp::Action::Notify(notice) | vrrp::Action::RecordTransition(notice) =
-            &mut self.instance_actions[index]
+        self.outages = outages;
+
+        if let Some(vrrp::Action::Notify(notice) | vrrp::Action::RecordTransition(notice)) =
+            index.map(|index| &mut self.instance_actions[index])
         {
             notice.cause = cause;
         }
@@ -518,6 +523,8 @@ impl ElectionCoordinator {
                 self.review_hold(slot, earlier_master, cx);
                 if self.instances[slot].is_master() {
                     self.foreign_routers.record_delivery(now, slot, datagram.source);
+                } else {
+                    self.outages.record_non_master(now, self.instances.id(slot), &self.instances[slot]);
                 }
             }
             Recipient::OtherSocket => {}
@@ -588,7 +595,7 @@ impl ElectionCoordinator {
             match effect {
                 DrainEffect::Perform(id, action) => cx.out.push(Action::Drain(id, action)),
                 DrainEffect::Count(targets) => cx.out.push(Action::CountConnections(targets)),
-                DrainEffect::Record(id, hiccup) => self.hiccups.record(id, hiccup),
+                DrainEffect::Record(id, hiccup) => self.outages.record_hiccup(id, hiccup),
                 DrainEffect::Save(id, progress) => cx.out.push(Action::SaveDrain(id, progress)),
                 DrainEffect::Instance(id, effect) => by_instance.entry(id).or_default().push(effect),
             }
@@ -733,6 +740,9 @@ impl ElectionCoordinator {
         self.record_impairments(slot, &own, self.instances.pending(slot).is_some(), cx);
         let has_group_changed = self.groups.record_health(slot, &own);
         self.apply_conditions(slot, self.assessor(cx).restrict(slot, own), cx);
+        let mut outages = std::mem::take(&mut self.outages);
+        outages.review(cx.now, &self.assessor(cx).circumstances(slot), &self.impairments);
+        self.outages = outages;
         if has_group_changed {
             for sibling in self.groups.siblings(slot) {
                 self.apply_conditions(sibling, self.assessor(cx).assess(sibling), cx);
@@ -926,8 +936,8 @@ impl ElectionCoordinator {
 /// Hiccups: failures from which a master recovers within seconds.
 impl ElectionCoordinator {
     fn handle_pause(&mut self, slot: Slot, pause: Pause, before: Before, cx: &mut Environment<'_>) {
+        self.outages.record_hiccup(self.instances.id(slot), pause.hiccup());
         let (id, instance) = (self.instances.id(slot), &self.instances[slot]);
-        self.hiccups.record(id, pause.hiccup());
         if instance.settings().drain_connections.is_none() {
             return;
         }
@@ -1120,7 +1130,7 @@ impl ElectionCoordinator {
                 self.impairments.remove(id);
                 self.leftover_search.end(id);
                 self.causes.remove(id);
-                self.hiccups.remove(id);
+                self.outages.remove(id);
                 self.instances.release_socket(listen, cx.out);
             }
             ReloadStep::EnsureInterfaces => cx.host.ensure_own_interfaces(cx.now, cx.out),

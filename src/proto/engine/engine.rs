@@ -24,6 +24,7 @@ use super::index::Index;
 use super::instance_ref::InstanceRef;
 use super::instances::Removed;
 use super::operator::{Operator, TakeoverView};
+use super::outages::Interruption;
 use super::own_interfaces::OwnInterfaces;
 use super::problems::ProblemView;
 use super::reconfiguration::vips_ahead_of;
@@ -189,7 +190,7 @@ impl Engine {
             groups: self.elections.groups(),
             impairments: self.elections.impairments(),
             drains: self.elections.drains(),
-            hiccups: self.elections.hiccups(),
+            hiccups: self.elections.outages().hiccups(),
             operator: &self.operator,
             takeovers: &self.takeovers,
             unix_at_zero: self.unix_at_zero,
@@ -201,10 +202,17 @@ impl Engine {
         self.elections.instances_mut().take_changed()
     }
 
-    /// Whether [`Self::take_first_successes`], [`Self::take_replies`], [`Self::take_admin_states`] or
-    /// [`Self::take_unmanaged`] has anything to return.
+    /// Whether [`Self::take_first_successes`], [`Self::take_replies`], [`Self::take_admin_states`],
+    /// [`Self::take_unmanaged`] or [`Self::take_interruptions`] has anything to return.
     pub fn has_updates(&self) -> bool {
-        self.tracking.has_first_successes() || self.operator.has_updates()
+        self.tracking.has_first_successes()
+            || self.operator.has_updates()
+            || self.elections.outages().has_observations()
+    }
+
+    /// Returns the outages, hiccups and departures from MASTER since the last call.
+    pub fn take_interruptions(&mut self) -> Vec<(InstanceId, Interruption)> {
+        self.elections.outages_mut().take_observations()
     }
 
     /// Returns the track scripts that have succeeded for the first time since the last call. Until its first

@@ -17,10 +17,11 @@ pub(super) struct HiccupLog {
 
 impl HiccupLog {
     /// Adds a hiccup. It replaces the last one if that began at the same time, because a pause can turn out longer.
-    pub(super) fn record(&mut self, id: InstanceId, hiccup: Hiccup) {
+    /// Returns false if the last one explains it.
+    pub(super) fn record(&mut self, id: InstanceId, hiccup: Hiccup) -> bool {
         let recent = self.recent.entry(id).or_default();
         if recent.back().is_some_and(|last| explains(last, &hiccup)) {
-            return;
+            return false;
         }
 
         if recent.back().is_some_and(|last| last.began() == hiccup.began()) {
@@ -29,6 +30,7 @@ impl HiccupLog {
             recent.pop_front();
         }
         recent.push_back(hiccup);
+        true
     }
 
     pub(super) fn of(&self, id: InstanceId) -> Vec<Hiccup> {

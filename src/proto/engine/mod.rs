@@ -29,6 +29,7 @@ mod instance_ref;
 mod instances;
 mod leftover_search;
 mod operator;
+mod outages;
 mod own_interfaces;
 mod pacing;
 mod probe_deadlines;
@@ -60,6 +61,7 @@ pub use commands::{
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
 pub use instance_ref::InstanceRef;
+pub use outages::Interruption;
 pub use problems::{DefaultRoute, DefaultRouteMemory, blocked_vips, stray_vips};
 pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};

@@ -393,6 +393,19 @@ impl ClientProbeMonitor {
         self.observation.is_some()
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        matches!(self.state, ClientProbeState::Paused(_))
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        matches!(self.state, ClientProbeState::Failing(_))
+    }
+
+    /// See [`ClientProbeStatus::follows_move`].
+    pub(super) fn follows_move(&self) -> bool {
+        self.observation.as_ref().is_some_and(|observation| observation.follows_move)
+    }
+
     /// Whether the current master has answered a run.
     pub fn is_answered(&self) -> bool {
         self.observation.as_ref().is_some_and(|observation| observation.answered_run.is_some())
@@ -400,8 +413,7 @@ impl ClientProbeMonitor {
 
     /// Whether the master has not answered yet, and nothing on this host keeps the probe from running.
     pub fn awaits_answer(&self) -> bool {
-        let is_paused = matches!(self.state, ClientProbeState::Paused(_));
-        self.waits_for_master() || !(is_paused || self.is_answered())
+        self.waits_for_master() || !(self.is_paused() || self.is_answered())
     }
 
     /// Returns the status at `now`. `master` is the instance's current view, which may have changed since the last run.

@@ -80,6 +80,8 @@ pub struct ScriptMonitor {
     last_failure: Option<RunResult>,
     /// When the first run has ended of those that have failed since the last success.
     failing_since: Option<Instant>,
+    /// When the last successful run has ended.
+    passed_at: Option<Instant>,
     /// Why the script could not be executed in its last run.
     refusal: Option<Redacted>,
     /// When the script entered its state.
@@ -123,6 +125,7 @@ impl ScriptMonitor {
             last_result: None,
             last_failure: None,
             failing_since: None,
+            passed_at: None,
             refusal: None,
             since: now,
             postponed_since: None,
@@ -240,6 +243,18 @@ impl ScriptMonitor {
     /// Returns since when all runs have failed.
     pub fn failing_since(&self) -> Option<Instant> {
         self.failing_since
+    }
+
+    /// Estimates when the service of a failed check has failed: between two runs. Returns `None` if the check is up, or
+    /// has never passed.
+    pub fn estimated_failure(&self) -> Option<Instant> {
+        let passed_at = self.passed_at.filter(|_| self.state == ScriptState::Down)?;
+        Some(passed_at + self.settings.interval / 2)
+    }
+
+    /// Estimates when the service has recovered from its last failure, which is before `rise` runs have passed.
+    pub fn estimated_recovery(&self) -> Option<Instant> {
+        Some(self.last_failure.as_ref()?.at + self.settings.interval / 2)
     }
 
     /// Returns when the script last changed between passing and failing, or else when it was configured.
@@ -457,6 +472,7 @@ impl ScriptMonitor {
         self.has_ever_passed |= success;
         if success {
             self.failing_since = None;
+            self.passed_at = Some(result.at);
         } else {
             self.failing_since.get_or_insert(result.at);
             self.last_failure = Some(result.clone());

@@ -11,8 +11,8 @@ use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
 use vrrpd_proto::drain::DrainEvent;
 use vrrpd_proto::engine::{
-    AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Listen, ListenTo, OperatorReply,
-    Resume, ScriptId, Unmanaged,
+    AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Interruption, Listen, ListenTo,
+    OperatorReply, Resume, ScriptId, Unmanaged,
 };
 use vrrpd_proto::packet::NeighborMessage;
 use vrrpd_proto::takeover::fence;
@@ -138,6 +138,9 @@ pub struct Host {
     pub(super) failing: BTreeSet<String>,
     /// Whether a failing probe times out.
     pub(super) probes_time_out: bool,
+    /// The names of the failing checks whose runs last until their timeout.
+    pub(super) hanging: BTreeSet<String>,
+    pub(super) interruptions: Vec<(InstanceId, Interruption)>,
     /// The checks with probes whose next result is scheduled, each with the number of its VRRP process.
     pub(super) probes: BTreeSet<(u32, ScriptId)>,
     /// Values of tracked files, by path.
@@ -201,6 +204,11 @@ impl Host {
     /// yet, each with the ID of its command.
     pub fn replies(&self) -> &[(u32, OperatorReply)] {
         &self.replies
+    }
+
+    /// Returns the outages, hiccups and departures that the host has observed since it was powered on.
+    pub fn interruptions(&self) -> impl Iterator<Item = &Interruption> {
+        self.interruptions.iter().map(|(_, interruption)| interruption)
     }
 
     pub fn state(&self) -> HostState {

@@ -37,6 +37,7 @@ pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;
 pub use random::Random;
 pub use services::AgentBehavior;
+pub(crate) use settle_time::longest_wait;
 pub(crate) use simulator::START_TIME;
 pub use simulator::{AddressHolder, Lan};
 pub use store::Etcd;

@@ -7,7 +7,7 @@ use vrrpd_model::units::{Priority, master_down};
 
 /// Returns an upper bound for the time that a simulated node needs to settle. It adds up the startup delay, master down
 /// interval, preempt delay, track script, link and process delays, BFD detection time and lease TTL.
-pub(super) fn longest_wait(model: &Model) -> Duration {
+pub(crate) fn longest_wait(model: &Model) -> Duration {
     let instances = model.instances.iter().map(|instance| of_instance(instance)).max();
     let checks = model.scripts.iter().map(of_check).max();
     let links = model.link_delays.iter().map(|delay| delay.up.max(delay.down)).max();

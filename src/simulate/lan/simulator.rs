@@ -425,6 +425,7 @@ impl<W: Observer> Lan<W> {
         engine.handle(self.now - node.clock_lag, event, &mut actions);
         node.saved.update(engine);
         node.replies.extend(engine.take_replies());
+        node.interruptions.extend(engine.take_interruptions());
         if let Some(states) = engine.take_admin_states() {
             node.admin_states = states;
         }

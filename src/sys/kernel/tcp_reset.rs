@@ -95,14 +95,22 @@ impl TcpReset {
         self.families.is_empty() && self.found.is_empty()
     }
 
-    /// Lists or resets the next few connections, and returns how many it has reset.
-    pub fn step(&mut self) -> Result<u64, TcpResetError> {
+    /// Lists or resets the next few connections, and returns the local address of each one that it has reset.
+    pub fn step(&mut self) -> Result<Vec<IpAddr>, TcpResetError> {
         if self.found.is_empty() {
             self.read_list()?;
         }
-        let batch = self.found.drain(self.found.len().saturating_sub(RESETS_PER_STEP)..);
-        let results = self.destroy.perform(batch.map(DiagMessage::into_destroy), 0);
-        results.into_iter().map(|result| was_destroyed(result).map(u64::from)).sum()
+        let batch = self.found.split_off(self.found.len().saturating_sub(RESETS_PER_STEP));
+        let addresses: Vec<IpAddr> = batch.iter().map(|socket| socket.local().ip()).collect();
+        let results = self.destroy.perform(batch.into_iter().map(DiagMessage::into_destroy), 0);
+
+        let mut reset = Vec::new();
+        for (address, result) in addresses.into_iter().zip(results) {
+            if was_destroyed(result)? {
+                reset.push(address);
+            }
+        }
+        Ok(reset)
     }
 
     /// Reads one datagram of the list. The kernel has then prepared the next, so destroying these sockets does not make it

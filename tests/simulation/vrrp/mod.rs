@@ -27,6 +27,7 @@ mod lease_order;
 mod leases;
 mod leftover_vips;
 mod long_drains;
+mod outages;
 mod preemption;
 mod rejected;
 mod scaling;

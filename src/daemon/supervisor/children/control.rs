@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use vrrpd_control::moves::MoveStatus;
 use vrrpd_control::nodes::{ReloadQuery, SwitchoverQuery};
-use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
+use vrrpd_control::{BusCommand, DaemonStatus, InstanceRecord, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
 use vrrpd_model::units::Instant;
@@ -143,7 +143,7 @@ impl ControlProcess {
             self.discard_process();
         }
         if self.process.is_running() || self.embedded.is_some() {
-            self.send(&ToControl::Configuration(config.description(node)));
+            self.send(&ToControl::Configuration(Box::new(config.description(node))));
         }
     }
 
@@ -173,10 +173,13 @@ impl ControlProcess {
             description: config.description(node),
             history: self.history.snapshot(),
             server_history: self.history.servers(),
+            outages: self.history.outages(),
             daemon: self.daemon,
             bfd_sessions: self.bfd_sessions.clone(),
         };
-        let Err(error) = self.process.start() else { return self.process.send(&ToControl::Start(start)) };
+        let Err(error) = self.process.start() else {
+            return self.process.send(&ToControl::Start(Box::new(start)));
+        };
         if let Some(local) = self.listeners().local() {
             let refusal = format!("vrrpd cannot start its control process: {}", shortage::describe(&error));
             self.embedded = EmbeddedServer::new(local, start, refusal).ok();
@@ -197,6 +200,18 @@ impl ControlProcess {
     pub(super) fn record_changes(&mut self, changes: Vec<InstanceTransition>) {
         self.history.add(&changes);
         self.send(&ToControl::Changes(changes));
+    }
+
+    /// Adds this node's records of outages to the history, and forwards them to the control process.
+    pub(super) fn record_outages(&mut self, records: Vec<InstanceRecord>) {
+        self.history.add_outages(records.iter().cloned());
+        self.send(&ToControl::Outages(records));
+    }
+
+    /// Adds records from the control process to the history. That process is not trusted to have escaped them.
+    pub(super) fn save_outages_of_others(&mut self, records: Vec<InstanceRecord>) {
+        let of_others = records.into_iter().filter(|one| !one.record.is_own());
+        self.history.add_outages(of_others.map(|one| InstanceRecord { record: one.record.escaped(), ..one }));
     }
 
     /// Records that the instances have stopped, so that the history does not date that after their drains.

@@ -220,6 +220,7 @@ impl Children {
                 self.control.record_changes(changes);
                 return Some(ChildrenEvent::StatesChanged);
             }
+            FromVrrp::Outages(records) => self.control.record_outages(records),
             FromVrrp::InstancesStopped => self.control.record_instances_stopped(),
             FromVrrp::Rejections(rejections) => self.control.send(&ToControl::Rejections(rejections)),
             FromVrrp::Instances { batch, .. } => self.control.send(&ToControl::Instances(batch)),
@@ -282,6 +283,7 @@ impl Children {
                 return Some(ChildrenEvent::VipsObserved(number, units));
             }
             FromControl::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
+            FromControl::Outages(records) => self.control.save_outages_of_others(records),
             FromControl::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
             FromControl::SilentNode(node, clients) => self.vrrp.send(&ToVrrp::SilentNode(node, clients)),
             FromControl::Servers(from) => {

@@ -1,4 +1,5 @@
-//! The format of the history file: a header line, then one line of JSON for each state change, oldest first.
+//! The format of the history file: a header line, then one line of JSON for each state change or record of an
+//! outage.
 //!
 //! Other versions read the file, so the JSON names must not change, and a new field needs a default. Secrets go
 //! only into the `full_` fields.
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::{Identity, InstanceTransition, ServerRecord};
+use vrrpd_control::{Identity, InstanceRecord, InstanceTransition, ServerRecord};
 use vrrpd_model::text::{Redacted, Secret, visible_within};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::ServerTransition;
@@ -26,6 +27,12 @@ const MAX_TEXT_LEN: usize = MAX_CAUSE_LEN + "...".len();
 pub(crate) enum Entry {
     Instance(InstanceTransition),
     Server(ServerRecord),
+    Outage(InstanceRecord),
+}
+
+#[derive(Deserialize)]
+struct OutageLine {
+    outage: InstanceRecord,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -119,6 +126,10 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
             virtual_server: transition,
             redacted: true,
         }),
+        // 2.0.0 reports a line that it cannot parse as damage, but ignores the change of an instance that it lacks.
+        Entry::Outage(outage) => serde_json::to_vec(&serde_json::json!({
+            "outage": outage, "unix_ms": 0, "at": Instant::ZERO, "name": "", "state": State::Init, "reason": Reason::Stop,
+        })),
     }
 }
 
@@ -127,12 +138,17 @@ pub(crate) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
     let Some(body) = content.strip_prefix(HEADER) else { return (Vec::new(), Some(Damage::Header)) };
     let (mut entries, mut damaged) = (Vec::new(), 0);
     for line in body.split_inclusive(|byte| *byte == b'\n') {
-        match decode_instance(line).or_else(|| decode_server(line)) {
+        match decode_outage(line).or_else(|| decode_instance(line)).or_else(|| decode_server(line)) {
             Some(entry) => entries.push(entry),
             None => damaged += 1,
         }
     }
     (entries, (damaged > 0).then_some(Damage::Entries(damaged)))
+}
+
+fn decode_outage(line: &[u8]) -> Option<Entry> {
+    let OutageLine { outage } = serde_json::from_slice(line).ok()?;
+    Some(Entry::Outage(InstanceRecord { record: outage.record.escaped(), ..outage }))
 }
 
 fn decode_instance(line: &[u8]) -> Option<Entry> {
@@ -196,6 +212,22 @@ mod tests {
         let unchanged: Vec<bool> =
             stored.zip(unmarked).map(|(stored, written)| stored == written.as_bytes()).collect();
         assert_eq!(unchanged, [true, true, false, true, true, true]);
+    }
+
+    #[test]
+    fn a_stored_outage_is_read_whole_and_is_a_change_without_an_instance_for_2_0_0() {
+        let sample = include_bytes!("../../../../tests/fixtures/stored/history-1-outages.jsonl");
+        let (entries, damage) = decode(sample);
+        assert!(matches!(entries[..], [Entry::Outage(_), Entry::Outage(_)]) && damage.is_none());
+
+        let lines: Vec<Vec<u8>> = encode(entries.into_iter(), Duration::ZERO).collect();
+        assert_eq!(
+            String::from_utf8_lossy(&[HEADER, &lines.concat()].concat()),
+            String::from_utf8_lossy(sample)
+        );
+        assert!(
+            matches!(decode_instance(&lines[0]), Some(Entry::Instance(change)) if change.name.is_empty())
+        );
     }
 
     #[test]

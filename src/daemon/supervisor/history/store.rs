@@ -3,7 +3,7 @@
 //! A change is appended to the file at once, so that it survives `kill -9`. The file is rewritten from memory when it has
 //! doubled in size, which bounds it. One write runs at a time, on a blocking thread, so a hung disk delays nothing else.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +13,9 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
-use vrrpd_control::{History, InstanceTransition, ServerHistory, ServerRecord};
+use vrrpd_control::{
+    History, Identity, InstanceRecord, InstanceTransition, OutageLog, ServerHistory, ServerRecord,
+};
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::text::visible_path;
@@ -44,7 +46,7 @@ const SYNC_PERIOD: Duration = Duration::from_secs(600);
 /// Limit on the average rate of rewrites, in bytes per second. It matters only if thousands of instances flap.
 const REWRITE_RATE: u64 = 128 * 1024;
 
-/// The recent state changes of all instances and virtual servers, including those of earlier runs.
+/// The recent state changes and outages of all instances and virtual servers, including those of earlier runs.
 pub(crate) struct HistoryStore {
     shared: Arc<Shared>,
     writer: JoinHandle<()>,
@@ -62,6 +64,9 @@ struct Shared {
 struct State {
     history: History,
     servers: ServerHistory,
+    outages: OutageLog,
+    /// The configured instances.
+    identities: HashSet<Identity>,
     /// Whether the file is written. Nothing can show the history while the control socket is disabled.
     is_enabled: bool,
     /// Whether the file lacks some changes.
@@ -95,13 +100,16 @@ impl HistoryStore {
             warn!("Cannot read the history file {}: {error}. It will be replaced", visible_path(&path));
         }
         let mut state = State { is_dirty: error.is_some() || !inherited.is_empty(), ..State::default() };
+        state.configure_outages(instances);
         let mut changes = Vec::new();
         for entry in stored {
             match entry {
                 Entry::Instance(change) => changes.push(change),
                 Entry::Server(record) => state.servers.add(record),
+                Entry::Outage(record) => drop(state.outages.add(&record)),
             }
         }
+        state.outages.start_counting(kernel::unix_time());
         state.history = History::new(&merge(changes, inherited), instances, wall_clock::unix_at_zero());
         let shared = Arc::new(Shared {
             path,
@@ -123,6 +131,7 @@ impl HistoryStore {
     pub(crate) fn configure(&self, instances: &[Arc<VrrpInstance>], is_enabled: bool) {
         let mut state = self.shared.lock();
         state.history.apply_reload(instances, wall_clock::unix_at_zero());
+        state.configure_outages(instances);
         state.is_enabled = is_enabled;
         self.shared.has_work.notify_one();
     }
@@ -142,6 +151,23 @@ impl HistoryStore {
             state.queue([Entry::Server(record)]);
         }
         self.shared.has_work.notify_one();
+    }
+
+    pub(crate) fn add_outages(&self, records: impl Iterator<Item = InstanceRecord>) {
+        let mut state = self.shared.lock();
+        for record in records {
+            // The control process could otherwise make the log grow without a limit.
+            let is_accepted = record.record.is_own() || state.identities.contains(&record.instance);
+            if is_accepted && state.outages.add(&record) {
+                state.queue([Entry::Outage(record)]);
+            }
+        }
+        self.shared.has_work.notify_one();
+    }
+
+    /// Returns a copy of the records of outages, for a new control process.
+    pub(crate) fn outages(&self) -> OutageLog {
+        self.shared.lock().outages.clone()
     }
 
     /// Returns a copy of the virtual servers' history, for a new control process.
@@ -188,6 +214,11 @@ impl Drop for HistoryStore {
 }
 
 impl State {
+    fn configure_outages(&mut self, instances: &[Arc<VrrpInstance>]) {
+        self.identities = Identity::of_all(instances).into_iter().collect();
+        self.outages.configure(self.identities.iter().copied());
+    }
+
     /// Queues entries for the file.
     fn queue(&mut self, entries: impl IntoIterator<Item = Entry>) {
         for entry in entries {
@@ -279,11 +310,16 @@ impl Writer {
 
     /// Brings the file up to date, and returns how long to wait before the next write.
     async fn write(&mut self) -> Duration {
-        let (history, servers, pending) = {
+        let (history, servers, outages, pending) = {
             let mut state = self.shared.lock();
             state.is_dirty = false;
             state.writing_since = Some(kernel::now());
-            (state.history.clone(), state.servers.clone(), state.pending.replace(Vec::new()))
+            (
+                state.history.clone(),
+                state.servers.clone(),
+                state.outages.clone(),
+                state.pending.replace(Vec::new()),
+            )
         };
         let before = self.file.take();
         let append = before.filter(|file| file.length < file.limit).zip(pending);
@@ -291,7 +327,8 @@ impl Writer {
         let (shared, sync) = (self.shared.clone(), self.may_sync());
         let result = blocking::run(move || {
             let servers = servers.iter().cloned().map(Entry::Server);
-            save(&shared.path, history.changes().map(Entry::Instance).chain(servers), append, sync)
+            let changes = history.changes().map(Entry::Instance).chain(servers);
+            save(&shared.path, outages.records().map(Entry::Outage).chain(changes), append, sync)
         })
         .await;
         self.shared.lock().writing_since = None;

@@ -67,7 +67,7 @@ async fn work() -> io::Result<()> {
         spawn_local(control::serve_remote(service.clone(), listener));
     }
     // Load the initial state before the first request is served.
-    load_initial_state(&service, start);
+    load_initial_state(&service, *start);
     let agent = service.update(|cache| cache.has_snmp()).then(|| MasterAgent::spawn(service.clone()));
     serve(&service, agent, Some(Poller::spawn(service.clone())), &mut receiver, &mut sender).await
 }
@@ -81,7 +81,7 @@ async fn send_heartbeats(writer: StateWriter) {
 }
 
 pub(super) fn load_initial_state(service: &ControlService, start: Start) {
-    let Start { description, history, server_history, daemon, bfd_sessions, .. } = start;
+    let Start { description, history, server_history, outages, daemon, bfd_sessions, .. } = start;
     set_clock(service);
     service.set_description(description);
     service.update(|cache| {
@@ -92,6 +92,7 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
             cache.record_change(&change);
         }
         cache.virtual_servers.set_history(server_history);
+        cache.outages = outages;
         cache.set_daemon_status(daemon);
         cache.set_bfd_sessions(bfd_sessions);
     });
@@ -145,6 +146,10 @@ impl EventLoop<'_> {
         let service = self.service;
         let mut idle_timeout = IDLE_TIMEOUT;
         loop {
+            let unsaved = service.update(|cache| cache.take_unsaved_outages());
+            if !unsaved.is_empty() {
+                self.outbox.push(FromControl::Outages(unsaved));
+            }
             for message in self.outbox.drain(..) {
                 sender.report(&message);
             }
@@ -204,7 +209,7 @@ impl EventLoop<'_> {
         match message {
             ToControl::Start(_) => warn!("ignoring a second start message from the supervisor"),
             ToControl::Configuration(description) => {
-                service.set_description(description);
+                service.set_description(*description);
                 os::trim_heap();
             }
             ToControl::Daemon(daemon) => service.update(|cache| cache.set_daemon_status(daemon)),
@@ -221,6 +226,7 @@ impl EventLoop<'_> {
                     service.publish_change(change);
                 }
             }
+            ToControl::Outages(records) => service.publish_outages(&records),
             ToControl::ServerChanges(changes) => {
                 for change in &changes {
                     service.publish_server_change(change);
@@ -259,7 +265,7 @@ impl EventLoop<'_> {
             ToControl::Moves(moves) => service.update(|cache| cache.set_moves(moves)),
             ToControl::Invalidate => {
                 service.invalidate();
-                service.update(|cache| cache.nodes.record_command());
+                service.update(|cache| cache.nodes.record_change());
             }
             ToControl::End => return ControlFlow::Break(()),
         }

@@ -17,6 +17,8 @@ use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_proto::vrrp::InterfaceAddress;
 use vrrpd_sys::kernel::{Firewall, FirewallTicket, TcpReset, TcpResetError};
 
+use super::outages::ResetCounts;
+
 /// How long a pass waits for its firewall rule before it starts without.
 const FIREWALL_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long resets may delay the queued changes, including that wait. Another node may already hold the VIPs.
@@ -40,10 +42,10 @@ pub(super) struct ConnectionReset {
     last_step: Option<Instant>,
     /// How long resets have delayed the queued changes since the queue was last empty.
     delay: Duration,
-    /// The number of connections reset since this process started.
-    total: u64,
-    /// The value of `total` at the last log message.
-    logged: u64,
+    /// The connections that the pending passes have reset so far.
+    running_counts: ResetCounts,
+    /// Those of the finished passes, until they are taken.
+    counts: ResetCounts,
     /// Since when and why connections cannot be reset.
     failure: Option<(Instant, TcpResetError)>,
 }
@@ -149,7 +151,7 @@ impl ConnectionReset {
         }
         if !self.is_pending() {
             self.last_step = None;
-            self.log_count();
+            self.finish_counts();
         }
         true
     }
@@ -163,8 +165,8 @@ impl ConnectionReset {
         }
     }
 
-    pub(super) fn total(&self) -> u64 {
-        self.total
+    pub(super) fn take_counts(&mut self) -> ResetCounts {
+        std::mem::take(&mut self.counts)
     }
 
     pub(super) fn problem(&self, model: &Model) -> Option<Problem> {
@@ -182,7 +184,9 @@ impl ConnectionReset {
         firewall: &mut Firewall,
     ) -> Result<(), TcpResetError> {
         let Some(pass) = &mut self.pass else { return self.start_pass(now, engine, firewall) };
-        self.total += pass.sockets.step()?;
+        for vip in pass.sockets.step()? {
+            *self.running_counts.entry(vip).or_default() += 1;
+        }
         if pass.sockets.is_finished() {
             self.pass = None;
             self.failure = None;
@@ -219,10 +223,13 @@ impl ConnectionReset {
         self.excepted.clear();
     }
 
-    fn log_count(&mut self) {
-        if self.total > self.logged {
-            info!("TCP connections reset before the removal of their VIPs: {}", self.total - self.logged);
-            self.logged = self.total;
+    fn finish_counts(&mut self) {
+        let total: u64 = self.running_counts.values().sum();
+        if total > 0 {
+            info!("TCP connections reset before the removal of their VIPs: {total}");
+        }
+        for (vip, count) in self.running_counts.drain() {
+            *self.counts.entry(vip).or_default() += count;
         }
     }
 

@@ -723,11 +723,6 @@ impl Executor {
             .any(|vip| !vip.address.no_track && self.addresses.rejection(vip).is_some())
     }
 
-    /// Returns the number of TCP connections that `reset_connections` has reset.
-    pub(super) fn connections_reset(&self) -> u64 {
-        self.resets.total()
-    }
-
     /// Whether no address or route changes are queued, not even ones that wait for firewall rules.
     pub(super) fn is_backlog_empty(&self) -> bool {
         self.backlog.is_empty()

@@ -17,6 +17,7 @@ mod executor;
 mod failed_scripts;
 mod job;
 mod orphans;
+mod outages;
 mod outbox;
 mod probe_results;
 mod rejected;

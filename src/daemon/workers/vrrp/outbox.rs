@@ -31,6 +31,7 @@ impl Outbox {
         match &mut message {
             FromVrrp::Interfaces(names) => keep_newest(names, MAX_SEEN_INTERFACES),
             FromVrrp::Changes(changes) => keep_newest(changes, MAX_CHANGES),
+            FromVrrp::Outages(records) => keep_newest(records, MAX_CHANGES),
             FromVrrp::Rejections(rejections) => keep_newest(rejections, MAX_NOTICES),
             FromVrrp::Notices(notices) => keep_newest(notices, MAX_NOTICES),
             _ => {}
@@ -52,6 +53,7 @@ fn merge(queued: &mut FromVrrp, message: FromVrrp) {
         (FromVrrp::Proven(old), FromVrrp::Proven(new)) => old.extend(new),
         (FromVrrp::Notices(old), FromVrrp::Notices(new)) => old.extend(new),
         (FromVrrp::Changes(old), FromVrrp::Changes(new)) => old.extend(new),
+        (FromVrrp::Outages(old), FromVrrp::Outages(new)) => old.extend(new),
         (FromVrrp::Rejections(old), FromVrrp::Rejections(new)) => old.extend(new),
         (FromVrrp::Interfaces(old), FromVrrp::Interfaces(new)) => old.extend(new),
         (FromVrrp::CommandResults(old), FromVrrp::CommandResults(new)) => old.extend(new),
@@ -72,7 +74,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::Proven(_) => 2,
         FromVrrp::Notices(_) | FromVrrp::UnsavedScripts(_) | FromVrrp::EtcdFallback(_) => 3,
         FromVrrp::Changes(_) | FromVrrp::InstancesStopped => 4,
-        FromVrrp::Rejections(_) => 5,
+        FromVrrp::Outages(_) | FromVrrp::Rejections(_) => 5,
         FromVrrp::Interfaces(_) => 6,
         FromVrrp::AdminStates(_) => 7,
         FromVrrp::Unmanaged(_) => 8,

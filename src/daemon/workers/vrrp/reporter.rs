@@ -4,7 +4,9 @@ use std::collections::HashMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
-use vrrpd_control::{GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus};
+use vrrpd_control::{
+    GlobalStatus, Identity, InstanceRecord, InstanceTransition, StatusBatch, TrackScriptStatus,
+};
 use vrrpd_model::config::{OmittedScript, Probe};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
@@ -15,6 +17,7 @@ use vrrpd_sys::kernel;
 use super::client_probes::ClientProbes;
 use super::driver::Driver;
 use super::executor::Executor;
+use super::outages::OutageRecorder;
 use super::outbox::Outbox;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::vrrp::FromVrrp;
@@ -29,6 +32,7 @@ pub(super) struct Reporter {
     identities: FxHashMap<InstanceId, Identity>,
     /// The state changes of the current event loop iteration.
     changes: Vec<(InstanceId, InstanceTransition)>,
+    outages: OutageRecorder,
     /// The packets rejected in the current event loop iteration, for SNMP traps.
     rejections: Vec<RejectedAdvert>,
     /// The instances whose replay protection state must be sent to the supervisor.
@@ -42,6 +46,7 @@ impl Reporter {
             outbox: Outbox::default(),
             identities: FxHashMap::default(),
             changes: Vec::new(),
+            outages: OutageRecorder::default(),
             rejections: Vec::new(),
             replay_changed: FxHashSet::default(),
         }
@@ -74,7 +79,14 @@ impl Reporter {
             let change = InstanceTransition::new(notice.name.clone(), kernel::now(), state, notice.reason);
             self.changes.push((*id, InstanceTransition { cause: notice.cause.clone(), ..change }));
             self.replay_changed.insert(*id);
+            if state == vrrp::State::Master {
+                self.outages.forget(*id);
+            }
         }
+    }
+
+    pub(super) fn outages(&mut self) -> &mut OutageRecorder {
+        &mut self.outages
     }
 
     pub(super) fn queue(&mut self, message: FromVrrp) {
@@ -113,8 +125,17 @@ impl Reporter {
             let changes = std::mem::take(&mut self.changes).into_iter().filter_map(identify).collect();
             self.queue(FromVrrp::Changes(changes));
         }
+        self.queue_outages();
         if !self.rejections.is_empty() {
             self.outbox.put(FromVrrp::Rejections(std::mem::take(&mut self.rejections)));
+        }
+    }
+
+    fn queue_outages(&mut self) {
+        let identify = |(id, record)| Some(InstanceRecord { instance: *self.identities.get(&id)?, record });
+        let records: Vec<_> = self.outages.take_unsent().into_iter().filter_map(identify).collect();
+        if !records.is_empty() {
+            self.queue(FromVrrp::Outages(records));
         }
     }
 
@@ -166,7 +187,7 @@ impl Reporter {
                 .collect(),
             omitted_scripts: engine.view().omitted_checks().iter().map(omitted_status).collect(),
             delays: driver.delays(),
-            connections_reset: executor.connections_reset(),
+            connections_reset: self.outages.connections_reset(),
             file_values: engine.view().file_values().collect(),
             processes: engine.view().quorums().collect(),
         });

@@ -14,6 +14,7 @@ use vrrpd_proto::tickle::{Connection, Pacer, Round, TickleQueue, VipClients};
 use vrrpd_sys::kernel::{self, drain};
 
 use super::drains::{finish, has_vips_on_several_links};
+use super::outages::ResetCounts;
 
 /// How often the waiting VIPs are compared with the state of the engine.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
@@ -28,12 +29,15 @@ pub(super) struct Tickler {
     /// The thread that prepares that round, or sends a batch of it.
     task: Option<Task<io::Result<RunningRound>>>,
     next_at: Instant,
+    counts: ResetCounts,
 }
 
 struct RunningRound {
     pacer: Pacer,
     /// Only the first round for a VIP logs its errors.
     logs_error: bool,
+    /// The connections of other nodes, if this is their first round. This node's own are counted when they are closed.
+    counts: ResetCounts,
 }
 
 impl Tickler {
@@ -89,9 +93,16 @@ impl Tickler {
     /// Waits until the running thread has finished. Cancel-safe.
     pub(super) async fn finish_step(&mut self) {
         match finish(&mut self.task).await {
-            Ok(round) => self.round = Some(round),
+            Ok(mut round) => {
+                self.counts.extend(round.counts.drain());
+                self.round = Some(round);
+            }
             Err(error) => self.abandon_round(&error),
         }
+    }
+
+    pub(super) fn take_counts(&mut self) -> ResetCounts {
+        std::mem::take(&mut self.counts)
     }
 
     fn abandon_round(&mut self, error: &io::Error) {
@@ -106,10 +117,14 @@ fn prepare(round: &Round, is_gateway: bool) -> io::Result<RunningRound> {
     let vips: FxHashSet<IpAddr> = listed_vips.chain(round.stranded.iter().copied()).collect();
     let own: FxHashSet<Connection> = drain::list_clients(&vips, is_gateway)?.into_iter().collect();
 
-    let of_others =
-        round.listed.iter().flat_map(|clients| clients.connections()).filter(|one| !own.contains(one));
+    let listed = round.listed.iter().flat_map(|clients| clients.connections());
+    let of_others: Vec<Connection> = listed.filter(|one| !own.contains(one)).collect();
+    let mut counts = ResetCounts::default();
+    for connection in of_others.iter().filter(|_| round.is_first) {
+        *counts.entry(connection.local.ip()).or_default() += 1;
+    }
     let stranded = own.iter().copied().filter(|connection| round.stranded.contains(&connection.local.ip()));
-    let pacer = Pacer::new(of_others.chain(stranded));
+    let pacer = Pacer::new(of_others.into_iter().chain(stranded));
 
     if round.is_first && pacer.remaining() > 0 {
         let reason = if round.listed.is_empty() {
@@ -120,7 +135,7 @@ fn prepare(round: &Round, is_gateway: bool) -> io::Result<RunningRound> {
         let (count, vips) = (pacer.remaining(), format_addresses(vips.iter().copied()));
         info!("resetting the TCP connections to {vips}, because {reason} ({count} in all)");
     }
-    Ok(RunningRound { pacer, logs_error: round.is_first })
+    Ok(RunningRound { pacer, logs_error: round.is_first, counts })
 }
 
 fn send(mut round: RunningRound, batch: &[Connection]) -> RunningRound {

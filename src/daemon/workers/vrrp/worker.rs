@@ -636,6 +636,12 @@ impl Worker {
     }
 
     fn report(&mut self) {
+        let outages = self.reporter.outages();
+        outages.add(self.driver.engine_mut().take_interruptions());
+        outages.add(self.client_probes.take_outages());
+        outages.add_resets(self.executor.resets().take_counts(), self.driver.engine());
+        outages.add_resets(self.tickler.take_counts(), self.driver.engine());
+
         self.reporter.queue_updates(self.driver.engine_mut());
         for report in self.executor.take_reports() {
             self.reporter.queue(report);

@@ -67,6 +67,16 @@ impl<W: Observer> Lan<W> {
                 self.hosts[host].remove_routing(&statics.routing);
                 self.remove_addresses(host, &statics.addresses);
             }
+            Action::Script(id, script, action) if self.hosts[host].hanging.contains(&script.name) => {
+                if let ScriptAction::Kill(_) = action {
+                    notifications.push(Input::CheckEnded(
+                        self.hosts[host].worker,
+                        *id,
+                        script.clone(),
+                        false,
+                    ));
+                }
+            }
             Action::Script(id, script, ScriptAction::Run { .. }) => {
                 let passed = self.notify_scripts.check_passes(&self.hosts, host, &script.name);
                 let ended = Input::CheckEnded(self.hosts[host].worker, *id, script.clone(), passed);

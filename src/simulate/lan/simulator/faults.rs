@@ -118,6 +118,7 @@ impl<W: Observer> Lan<W> {
             clock_lag: before.clock_lag,
             failing: before.failing,
             probes_time_out: before.probes_time_out,
+            hanging: before.hanging,
             files: before.files,
             services: before.services.after_power_loss(),
             broken_sessions: before.broken_sessions,
@@ -266,11 +267,22 @@ impl<W: Observer> Lan<W> {
         }
         if passes {
             node.failing.remove(name);
+            node.hanging.remove(name);
         } else {
             node.failing.insert(name.to_owned());
         }
         self.changed = self.now;
         Ok(())
+    }
+
+    /// Makes each future run of a check last until its timeout. [`Self::set_check`] ends that.
+    ///
+    /// # Errors
+    /// [`Error::NoHost`], [`Error::NoCheck`].
+    pub fn hang_check(&mut self, host: usize, name: &str) -> Done {
+        self.set_check(host, name, false)?;
+        self.hosts[host].hanging.insert(name.to_owned());
+        self.set_probes_time_out(host, true)
     }
 
     /// Sets whether the failing probes of a host time out, which ranks it as slow instead of dead.

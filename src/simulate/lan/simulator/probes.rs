@@ -34,7 +34,11 @@ impl<W: Observer> Lan<W> {
             return;
         };
         self.queue.push(self.now + script.interval, host, Scheduled::Probe(worker, id));
-        if node.state == HostState::Running {
+        if node.hanging.contains(&script.name) {
+            let timeout = script.timeout.unwrap_or(script.interval);
+            let ended = Input::CheckEnded(worker, id, script, false);
+            self.queue.push(self.now + timeout, host, Scheduled::Input(ended));
+        } else if node.state == HostState::Running {
             let passed = self.notify_scripts.check_passes(&self.hosts, host, &script.name);
             self.dispatch_input(host, Input::CheckEnded(worker, id, script, passed));
         }

@@ -102,5 +102,5 @@ async fn poll_node(service: &ControlService, address: SocketAddr) {
     let has_changed = service.update(|cache| cache.nodes.take_announcement(address));
     let source = service.update(|cache| cache.nodes.source_for(address));
     let result = request_report(address, source, has_changed).await.map_err(|error| error.to_string());
-    service.update(|cache| cache.nodes.record(address, result));
+    service.update(|cache| cache.record_poll(address, result));
 }

@@ -9,8 +9,8 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::drain::ProbeReport;
 use vrrpd_proto::engine::{Engine, InstanceId};
 use vrrpd_proto::track::{
-    AnswerTally, ClientProbeMonitor, ClientProbeStatus, HeardMaster, OwnTest, PauseReason, ProbeKey,
-    ProbePath, SeenPacket, SkippedLine,
+    AnswerTally, ClientProbeMonitor, ClientProbeStatus, HeardMaster, Outage, OwnTest, PauseReason, ProbeKey,
+    ProbeOutages, ProbePath, SeenPacket, SkippedLine,
 };
 use vrrpd_proto::vrrp::{AdvertStatus, Instance, Reason};
 
@@ -34,6 +34,9 @@ pub(super) struct Entry {
     skipped: Vec<SkippedLine>,
     phase: Phase,
     monitor: ClientProbeMonitor,
+    outages: ProbeOutages,
+    /// The outages that have ended, until they are taken.
+    ended: Vec<Outage>,
     acts_on_master: bool,
     /// `None` if all lines are among `untestable`.
     own_test: Option<OwnTest>,
@@ -66,8 +69,10 @@ impl Entry {
         let (key, timing) = (key_of(client_probe), client_probe.timing);
         let mut skipped = Vec::new();
         let mut own_test = None;
+        let mut outages = ProbeOutages::default();
         let (mut monitor, destinations, phase) = match previous {
             Some(mut previous) => {
+                outages = previous.outages;
                 if previous.key == key {
                     skipped = previous.skipped;
                     own_test = previous.own_test;
@@ -97,6 +102,8 @@ impl Entry {
             skipped,
             phase,
             monitor,
+            outages,
+            ended: Vec::new(),
             acts_on_master,
             own_test: (untestable.len() < client_probe.probes.len()).then_some(own_test),
             untestable,
@@ -265,6 +272,7 @@ impl Entry {
             own_test.record_probe(now, &checked.run);
         }
         self.monitor.record(now, master, &checked.run);
+        self.ended.extend(self.outages.record(now, &checked.run, &self.monitor));
         if checked.run.failure.is_none() {
             self.destinations.record_service(&self.skipped);
         }
@@ -304,6 +312,15 @@ impl Entry {
             self.destinations.record_service(&[]);
         }
         self.monitor.pause(now, reason);
+        self.ended.extend(self.outages.pause(now));
+    }
+
+    pub(super) fn record_stop(&mut self, now: Instant) {
+        self.ended.extend(self.outages.stop(now));
+    }
+
+    pub(super) fn take_outages(&mut self) -> Vec<Outage> {
+        std::mem::take(&mut self.ended)
     }
 
     pub(super) fn status(&self, now: Instant, instance: &Instance) -> ClientProbeStatus {

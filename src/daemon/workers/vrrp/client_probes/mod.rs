@@ -17,9 +17,9 @@ use vrrpd_control::moves::ServiceWatch;
 use vrrpd_model::config::VipIndex;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::drain::ProbeReport;
-use vrrpd_proto::engine::{Action, Engine, InstanceId};
+use vrrpd_proto::engine::{Action, Engine, InstanceId, Interruption};
 use vrrpd_proto::track::{ClientProbeStatus, ClientRun, ProbeKey};
-use vrrpd_proto::vrrp::{Instance, State};
+use vrrpd_proto::vrrp::{self, Instance, NoticeKind, State};
 use vrrpd_sys::kernel;
 
 use self::client_watch::ClientWatch;
@@ -49,6 +49,8 @@ pub(super) struct ClientProbes {
     with_new_master: Vec<InstanceId>,
     nat_check: NatCheck,
     last_reports: Vec<ProbeReport>,
+    /// The instances whose probe may have seen the end of an outage.
+    updated: FxHashSet<InstanceId>,
 }
 
 impl ClientProbes {
@@ -122,7 +124,11 @@ impl ClientProbes {
     pub(super) fn record_action(&mut self, action: &Action) {
         let (Action::Vrrp(id, _) | Action::MasterChanged(id)) = action else { return };
         let Some(entry) = self.entries.get_mut(id) else { return };
+        self.updated.insert(*id);
         if let Action::Vrrp(_, action) = action {
+            if matches!(action, vrrp::Action::Notify(notice) if notice.kind == NoticeKind::Stopped) {
+                entry.record_stop(kernel::now());
+            }
             match action.transition() {
                 Some((State::Master, _)) => return entry.record_own_vips(kernel::now()),
                 Some((_, notice)) if entry.holds_vip() => {
@@ -199,6 +205,7 @@ impl ClientProbes {
             let Some(id) = self.schedule.take_due(now) else { break };
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             requests.extend(entry.request_run(now, engine));
+            self.updated.insert(id);
             self.schedule.set(id, now + entry.time_to_next_run());
         }
         for _ in requests.len()..MAX_RUNS_PER_REQUEST {
@@ -226,9 +233,20 @@ impl ClientProbes {
             let Some(&id) = self.instances.get(&checked.key) else { continue };
             if let Some(entry) = self.entries.get_mut(&id) {
                 entry.record_run(now, engine, &checked);
+                self.updated.insert(id);
                 self.schedule_own_test(id);
             }
         }
+    }
+
+    /// Returns the outages that have ended since the last call.
+    pub(super) fn take_outages(&mut self) -> Vec<(InstanceId, Interruption)> {
+        let mut outages = Vec::new();
+        for id in self.updated.drain() {
+            let ended = self.entries.get_mut(&id).map(Entry::take_outages).unwrap_or_default();
+            outages.extend(ended.into_iter().map(|outage| (id, Interruption::Outage(outage))));
+        }
+        outages
     }
 
     pub(super) fn status(

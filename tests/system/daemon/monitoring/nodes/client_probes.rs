@@ -376,9 +376,8 @@ fn a_slow_answer_is_an_outage_only_beyond_the_timeout_and_why_remembers_it() {
     assert_eq!(run_command(&backup, &["reload"]).0, Some(0));
     for node in [&backup, &master] {
         wait_for_status(&site, node, "verified by lb2");
-        let why = run_command(node, &["why", "web"]).1.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(why.contains("The client probe of web from lb2 was failing from"), "{why}");
-        assert!(why.contains("while lb1 was MASTER: http://10.0.0.100/health failed: timed out"), "{why}");
+        let cause = "lb2: client probe http://10.0.0.100/health failed: timed out";
+        site.lab.wait(LIMIT, "the outage is listed", || run_command(node, &["why", "web"]).1.contains(cause));
     }
 
     backup.write_configuration(&site.configuration(2, "", &format!("{PROBE} timeout 0")));

@@ -15,6 +15,7 @@ mod flapping;
 mod listeners;
 mod maintenance;
 mod outages;
+mod past_outages;
 mod polling;
 mod probe_options;
 mod reloads;

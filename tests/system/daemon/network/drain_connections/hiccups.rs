@@ -43,7 +43,7 @@ fn assert_all_continue(pair: &Pair, master: usize, mut connections: [Connection;
 #[track_caller]
 fn assert_explains(pair: &Pair, node: usize, detail: &str) {
     let why = command(&pair.nodes[node], &["why"]);
-    assert!(why.contains("VI_1 had a hiccup at ") && why.contains(detail), "{why}");
+    assert!(why.contains("VI_1  hiccup") && why.contains(detail), "{why}");
 }
 
 /// A check that passes on the second node, and on the first one while a file exists.
