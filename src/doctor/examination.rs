@@ -288,6 +288,7 @@ impl<'a> Examination<'a> {
         let mut report = InstanceReport {
             is_checked,
             master: traffic.master(),
+            peer_priority: traffic.peer_priority(),
             findings,
             notes,
             ..empty_report(target.settings)
@@ -427,6 +428,7 @@ fn empty_report(settings: &VrrpInstance) -> InstanceReport {
         is_multicast: matches!(settings.transport, Transport::Multicast { .. }),
         is_checked: false,
         master: None,
+        peer_priority: None,
         availability: None,
         holder: None,
         causes: Vec::new(),

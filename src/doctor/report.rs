@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::units::{Family, IfName, Vrid};
+use vrrpd_model::units::{Family, IfName, Priority, Vrid};
 
 use super::code::{Code, Severity};
 use super::difference::Difference;
@@ -57,6 +57,8 @@ pub struct InstanceReport {
     pub is_checked: bool,
     /// The source address of the last advert for this virtual router, and whether this node sent it.
     pub master: Option<(IpAddr, bool)>,
+    /// The priority in the last advert of another node.
+    pub peer_priority: Option<Priority>,
     /// The running daemon's verdict on the VIPs.
     pub availability: Option<Availability>,
     /// See [`DaemonVerdict::holder`](super::DaemonVerdict::holder).

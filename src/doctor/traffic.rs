@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::net::IpAddr;
 
 use vrrpd_model::cluster::PriorityRange;
-use vrrpd_model::units::{Family, WirePriority};
+use vrrpd_model::units::{Family, Priority, WirePriority};
 use vrrpd_proto::track::Interfaces;
 
 use super::adverts::{Flow, FlowKey};
@@ -120,6 +120,13 @@ impl<'a> Traffic<'a> {
         let flows = [(latest(&self.own), true), (latest(&self.peers), false)];
         let masters = flows.into_iter().filter_map(|(flow, is_own)| Some((flow?, is_own)));
         masters.max_by_key(|((_, flow), _)| flow.last).map(|((key, _), is_own)| (key.source, is_own))
+    }
+
+    pub(super) fn peer_priority(&self) -> Option<Priority> {
+        match latest(&self.peers)?.1.priority {
+            WirePriority::Is(priority) => Some(priority),
+            WirePriority::Release => None,
+        }
     }
 }
 

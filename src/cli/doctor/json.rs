@@ -7,7 +7,9 @@ use vrrpd_doctor::{
 };
 use vrrpd_model::units::Family;
 
-pub(super) fn render(report: &Report) -> String {
+use super::costs::{self, Costs};
+
+pub(super) fn render(report: &Report, costs: &Costs) -> String {
     let of_instances = report
         .instances
         .iter()
@@ -27,6 +29,7 @@ pub(super) fn render(report: &Report) -> String {
         "omitted_routers": report.omitted_routers,
         "carp_hosts": report.carp_hosts.iter().map(carp_host).collect::<Value>(),
         "skipped": skipped,
+        "costs": costs::json(costs),
     }))
 }
 

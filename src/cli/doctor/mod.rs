@@ -1,6 +1,7 @@
 //! `vrrpd doctor`: reads the configuration, has the host observed, and prints the diagnosis.
 
 mod allow;
+mod costs;
 mod etcd;
 mod json;
 mod memory;
@@ -27,6 +28,7 @@ use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
 
+use self::costs::{Costs, Site};
 use self::etcd::ReadEtcdVersions;
 use self::migration::Differences;
 use self::progress::Progress;
@@ -71,22 +73,25 @@ pub fn run_doctor(
     let diagnose = |model: Model| {
         let mut migration = Differences::default();
         let mut identity = None;
+        let mut ids = Vec::new();
         if request.interface.is_none() {
             let is_running = client::status(socket, &[]).is_ok();
             migration =
                 migration::find(&source, &model, is_running, options.name.is_installed_as_keepalived());
-            let ids = config_ids(&source, &FileSource::default()).unwrap_or_default();
-            identity = Some(Identity::new(source.config_id.to_owned(), ids));
+            ids = config_ids(&source, &FileSource::default()).unwrap_or_default();
+            identity = Some(Identity::new(source.config_id.to_owned(), ids.clone()));
         }
         let mut report = examine(request, &model, migration, identity, socket)?;
         allow::apply(&mut report, &request.allowed, &source);
         memory::add_note(&mut report, vrrp_pid);
+        let peer_priorities = costs::peer_priorities(&model, &source, &ids, &report);
+        let costs = Costs::of(&model, &Site { peer_priorities, find_probe: &costs::find_local_probe });
         // Last, because it drops the privileges.
         etcd::add_notes(&model, &mut report, read_etcd_versions);
-        Ok(report)
+        Ok((report, costs))
     };
-    let report = match load(request, options, &source).and_then(diagnose) {
-        Ok(report) => report,
+    let (report, costs) = match load(request, options, &source).and_then(diagnose) {
+        Ok(diagnosis) => diagnosis,
         Err(error) => {
             if request.json {
                 drop(Stream::Stdout.write(json::render_error(&error.to_string()).as_bytes()));
@@ -100,9 +105,9 @@ pub fn run_doctor(
         }
     };
     let output = if request.json {
-        json::render(&report)
+        json::render(&report, &costs)
     } else {
-        text::render(&report, request.interface.as_ref(), Stream::Stdout.terminal())
+        text::render(&report, &costs, request.interface.as_ref(), Stream::Stdout.terminal())
     };
     let is_written =
         Stream::Stdout.status_after(Stream::Stdout.write(output.as_bytes()), Exit::Success) == Exit::Success;

@@ -32,6 +32,7 @@ fn report(codes: &[Code]) -> Report {
         is_multicast: true,
         is_checked: true,
         master: None,
+        peer_priority: None,
         availability: None,
         holder: None,
         causes: Vec::new(),
@@ -56,7 +57,7 @@ fn the_text_lists_findings_then_other_routers_then_the_totals() {
         addresses: vec![[192, 0, 2, 200].into()],
     });
     assert_eq!(
-        text::render(&report, None, Terminal::default()),
+        text::render(&report, &Costs::default(), None, Terminal::default()),
         "web (eth0, VRID 51, multicast)\n  error[adverts-dropped]: message\n    note\n    try: command\n\
          Other routers on eth0: VRID 52 from 192.0.2.9 (VRRPv3, priority 100, 192.0.2.200)\n1 error, 0 warnings\n"
     );
@@ -67,7 +68,7 @@ fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
     let mut report = report(&[]);
     report.instances[0].is_checked = false;
     report.instances[0].notes.push("no advert".to_owned());
-    let text = text::render(&report, None, Terminal::default());
+    let text = text::render(&report, &Costs::default(), None, Terminal::default());
     assert!(text.contains("\n  note: no advert\n") && !text.contains("ok:"), "{text}");
     assert_eq!(status(&report).code(), 0);
 }
@@ -75,12 +76,15 @@ fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
 #[test]
 fn an_instance_is_ok_only_with_a_master() {
     let mut report = report(&[]);
-    let text = text::render(&report, None, Terminal::default());
+    let text = text::render(&report, &Costs::default(), None, Terminal::default());
     assert!(text.contains("\n  no MASTER seen: ") && !text.contains("ok:"), "{text}");
     assert_eq!(status(&report).code(), 0);
 
     report.instances[0].master = Some(([192, 0, 2, 2].into(), false));
-    assert!(text::render(&report, None, Terminal::default()).contains("\n  ok: 192.0.2.2 is MASTER\n"));
+    assert!(
+        text::render(&report, &Costs::default(), None, Terminal::default())
+            .contains("\n  ok: 192.0.2.2 is MASTER\n")
+    );
 }
 
 #[test]
@@ -95,7 +99,7 @@ fn the_worst_instance_comes_first_and_a_shared_cause_is_printed_once() {
             ..report(codes).instances.remove(0)
         });
     }
-    let text = text::render(&all, None, Terminal::default());
+    let text = text::render(&all, &Costs::default(), None, Terminal::default());
     assert!(
         text.starts_with("web (eth0, VRID 51, multicast)\n  cause: eth1 is down\n  action: Repair it.\n"),
         "{text}"
@@ -114,7 +118,7 @@ fn before_a_migration_the_last_line_states_whether_the_node_is_ready() {
         (Report { unchecked: vec![skipped], ..report(&[]) }, "It is not known"),
     ] {
         let report = Report { is_daemon_absent: true, is_before_migration: true, ..report };
-        let text = text::render(&report, None, Terminal::default());
+        let text = text::render(&report, &Costs::default(), None, Terminal::default());
         assert!(text.contains("keepalived is running") && !text.contains("does not answer"), "{text}");
         assert!(text.lines().last().unwrap().starts_with(expected), "{text}");
     }
@@ -126,8 +130,8 @@ fn names_are_escaped_in_text_and_json() {
     let name = "a\u{1b}[2J\u{202e}";
     report.instances[0].name = name.to_owned();
     report.instances[0].findings[0].notes.push(name.to_owned());
-    let json = json::render(&report);
-    for output in [&text::render(&report, None, Terminal::default()), &json] {
+    let json = json::render(&report, &Costs::default());
+    for output in [&text::render(&report, &Costs::default(), None, Terminal::default()), &json] {
         assert!(!output.contains(['\u{1b}', '\u{202e}']), "{output:?}");
     }
     let value: serde_json::Value = serde_json::from_str(&json).unwrap();

@@ -11,6 +11,7 @@ use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::packet::format_addresses;
 
+use super::costs::{self, Costs};
 use crate::cli::stream::Terminal;
 
 const HEADING: Style = Style::new().bold();
@@ -27,7 +28,12 @@ pub(super) const CANNOT_START: &str = "This node is not ready for vrrpd: keepali
 type PrintedCauses<'a> = HashMap<&'a str, &'a str>;
 
 /// Renders `report`, the instances with errors first. `interface` is the argument of `--interface`.
-pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Terminal) -> String {
+pub(super) fn render(
+    report: &Report,
+    costs: &Costs,
+    interface: Option<&IfName>,
+    terminal: Terminal,
+) -> String {
     let mut lines = Vec::new();
     let mut instances: Vec<&InstanceReport> = report.instances.iter().collect();
     instances.sort_by_key(|instance| (!instance.has_error(), is_healthy(instance)));
@@ -52,6 +58,8 @@ pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Term
     } else if report.is_daemon_absent {
         lines.push(NO_DAEMON.to_owned());
     }
+    // Scripts and the migration guide rely on the last lines, so the tables precede them.
+    lines.extend(costs::text(costs, report.is_before_migration));
     lines.push(summary(report));
     if report.is_before_migration {
         lines.push(readiness(report).to_owned());

@@ -49,7 +49,8 @@ pub(super) enum Subcommand {
     ///
     /// Listens on the configured interfaces, tests this host's firewall and probes the VIPs. The command needs
     /// CAP_NET_RAW, and works with vrrpd, keepalived or no daemon running. It changes no rule, sysctl or address, and
-    /// sends no advert. Run `vrrpd doctor` on every node.
+    /// sends no advert. Run `vrrpd doctor` on every node. It ends with what a failure would cost the clients, and
+    /// proposes lines that lower that.
     ///
     /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
     /// stray-address, vrid-collision, forwarding-off, vip-blocked, vmac-filtered, director-loop, not-served, sysctl-unset,

@@ -27,6 +27,7 @@ mod real_servers;
 mod script_user;
 mod scripts;
 mod servers;
+mod service_checks;
 mod subnets;
 #[cfg(test)]
 mod tests;
@@ -42,6 +43,7 @@ pub use cluster::{Cluster, lint_cluster};
 pub use finding::{Finding, Member};
 pub use problem_codes::READING;
 pub use servers::name as name_of_service;
+pub use service_checks::{Detects, ServiceCheck, ServiceChecks};
 pub use untracked::{UNTRACKED_CHECK, UNUSED_CHECK};
 use vrrpd_model::config::Model;
 

@@ -14,7 +14,7 @@ const UNCONNECTED: &str = "07";
 const MAX_SOCKETS: usize = 20_000;
 
 /// Reads the sockets from procfs, because a netlink request would load a kernel module.
-pub(super) fn read() -> BTreeSet<Listener> {
+pub fn read() -> BTreeSet<Listener> {
     let mut listeners = BTreeSet::new();
     for (protocol, state) in [("tcp", LISTEN), ("udp", UNCONNECTED)] {
         let tables = ["", "6"].map(|family| File::open(format!("/proc/thread-self/net/{protocol}{family}")));

@@ -11,7 +11,7 @@ mod firewalld;
 mod groups;
 mod iptables;
 mod ipvs_connections;
-mod listeners;
+pub mod listeners;
 mod networkd;
 mod peer_probes;
 mod ports;

@@ -127,7 +127,11 @@ impl Node {
 
     fn output(self) -> String {
         let report = self.report();
-        format!("{}exit status {}", text::render(&report, None, Terminal::default()), status(&report).code())
+        format!(
+            "{}exit status {}",
+            text::render(&report, &Costs::default(), None, Terminal::default()),
+            status(&report).code()
+        )
     }
 }
 

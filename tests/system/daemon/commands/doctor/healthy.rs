@@ -196,6 +196,9 @@ mod exclusive {
             let nodes = start_pair(&lab, protocol, subject, lines);
             in_parallel(nodes.iter().map(|node| (node.host(), configuration_of(node))), |(host, file)| {
                 let (status, output) = doctor(host.namespace(), &["-f", &file]);
+                let (findings, rest) = output.split_once("\n\nWhat an event on the master costs").unwrap();
+                let (_, summary) = rest.rsplit_once("\n\n").unwrap();
+                let output = format!("{findings}\n{summary}");
                 // The command is not told where the status socket of the daemon is.
                 let beside_vrrpd = format!(" is MASTER\n{NO_DAEMON}{CLEAN}");
                 let beside_keepalived =
