@@ -20,7 +20,12 @@ struct Excerpt {
     topic: &'static str,
 }
 
-const EXCERPTS: [Excerpt; 5] = [
+const EXCERPTS: [Excerpt; 6] = [
+    Excerpt {
+        path: "docs/guides/migrating.md",
+        heading: "Adopting the recommended configuration",
+        topic: "recommended",
+    },
     Excerpt { path: "docs/reference/codes.md", heading: "Conflicts", topic: "conflicts" },
     Excerpt { path: "docs/reference/commands.md", heading: "Examining a host", topic: "doctor" },
     Excerpt { path: "docs/reference/commands.md", heading: "Reloading", topic: "reload" },
@@ -73,7 +78,6 @@ impl fmt::Display for Name {
 
 /// Returns the manual pages that are made from `page`, each with its Markdown.
 pub fn sources(page: &Page) -> Vec<(Name, Page)> {
-    let Some(name) = Name::of(page.path()) else { return Vec::new() };
     let page = page.packaged();
 
     let mut sources = Vec::new();
@@ -82,6 +86,6 @@ pub fn sources(page: &Page) -> Vec<(Name, Page)> {
             sources.push((Name::of_topic(excerpt.topic), section));
         }
     }
-    sources.push((name, page));
+    sources.extend(Name::of(page.path()).map(|name| (name, page)));
     sources
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use vrrpd_manual::Page;
 use vrrpd_manual::man::{self, Name};
 
 use super::monitoring::{codes, json, metrics};
@@ -59,7 +60,10 @@ fn daemon_page() -> (String, String) {
 }
 
 fn manual_pages() -> Vec<(String, String)> {
-    let sources: Vec<_> = pages::all().iter().flat_map(man::sources).collect();
+    let json = Page::new("docs/reference/json.md", json::complete_page());
+    let all = pages::all();
+    let complete = all.iter().map(|page| if page.path() == json.path() { &json } else { page });
+    let sources: Vec<_> = complete.flat_map(man::sources).collect();
     let mut names: Vec<Name> = sources.iter().map(|(name, _)| name.clone()).collect();
     names.sort();
 

@@ -14,7 +14,22 @@ const TEMPLATE: &str = include_str!("json.md");
 /// The structs without their own section: a subset of the status, and the body of a command.
 const WITHOUT_SECTION: [&str; 2] = ["Unavailable", "RealServerCommand"];
 
+/// Returns the page without the fields of the objects, which only the manual page has.
 pub(crate) fn page() -> String {
+    let complete = complete_page();
+    let (before, rest) = complete.split_once("## Objects of").unwrap();
+    let (objects, after) = rest.split_once("## Commands\n").unwrap();
+
+    let mut text =
+        format!("{before}`man vrrpd-json` lists the fields of each object.\n\n## Commands\n{after}");
+    for title in objects.lines().filter_map(|line| line.strip_prefix("### ")) {
+        let anchor = title.to_lowercase().replace(' ', "-");
+        text = text.replace(&format!("[{title}](#{anchor})"), title);
+    }
+    text
+}
+
+pub(crate) fn complete_page() -> String {
     let mut page = Template::new(TEMPLATE);
     let mut schema = Schema::read();
     for name in schema.structs.keys().filter(|name| !WITHOUT_SECTION.contains(&name.as_str())) {
