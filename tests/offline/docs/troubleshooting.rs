@@ -74,3 +74,12 @@ fn normalize(code: &str) -> String {
     };
     joined.split_inclusive('}').map(replace).collect()
 }
+
+#[test]
+fn the_page_for_emergencies_names_every_prometheus_alert() {
+    let page = repository::read("docs/emergencies.md");
+    let rules = repository::read("examples/monitoring/prometheus-rules.yml");
+    let alerts: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    let missing: Vec<_> = alerts.iter().filter(|alert| !page.contains(&format!("| `{alert}` |"))).collect();
+    assert!(!alerts.is_empty() && missing.is_empty(), "missing: {missing:?}");
+}
