@@ -76,7 +76,7 @@ fn maintenance_waits_for_the_drain_which_the_views_show_as_no_problem() {
         );
         assert!(command(second, &["status", "--check"]).starts_with("OK"));
         let (_, doctor) = run_command(first, &["doctor"]);
-        assert!(!doctor.contains(" lo"), "{doctor}");
+        assert!(!doctor.split(|c: char| !c.is_alphanumeric()).any(|word| word == "lo"), "{doctor}");
 
         connection.assert_works();
         assert!(!maintenance.is_finished());
