@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta};
 
 use super::log::{InstanceRecord, OutageLog};
 use crate::api::Timestamp;
@@ -57,6 +57,8 @@ pub(crate) fn import(
         if is_valid
             && let Some(&instance) = identities.get(&(vrid, vip.as_str()))
             && let Some(began) = record.began.0.checked_add_signed(offset)
+            // The history file could not store a year with a sign.
+            && began >= DateTime::UNIX_EPOCH
         {
             let record =
                 OutageRecord { began: Timestamp(began), observer: Some(observer.to_owned()), ..record };

@@ -118,6 +118,10 @@ fn a_shared_record_is_matched_by_its_vip_and_converted_to_this_clock() {
         assert_eq!((*instance, record.began, record.observer.as_deref()), (web(), time(began), Some("lb2")));
         assert!(record.cause.len() < 400 && !record.cause.contains('\u{1b}'), "{}", record.cause);
     }
+
+    let far_future = time(250e9);
+    let shared = serde_json::from_str(&json).unwrap();
+    assert_eq!(import(shared, "lb2", far_future, time(100.0), &description("web").instances), []);
 }
 
 #[test]
