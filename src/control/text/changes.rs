@@ -4,7 +4,7 @@ use vrrpd_model::text::visible;
 
 use super::format::cause;
 use super::style::{Style, Tone};
-use super::table::{Cell, align};
+use super::table::{Cell, align, below_heading};
 use crate::api::{Change, HistoryState};
 
 /// Formats `changes` in indented columns below a heading. Returns an empty string if there are none.
@@ -14,11 +14,7 @@ pub(super) fn table(changes: &[Change], style: Style) -> String {
     }
 
     let rows: Vec<_> = changes.iter().map(|change| row(change, style)).collect();
-    let mut text = format!("{}\n", style.paint(Tone::Heading, "Recent state changes, newest first:"));
-    for line in align(&rows, style).lines() {
-        text += &format!("  {line}\n");
-    }
-    text
+    below_heading("Recent state changes, newest first:", &align(&rows, style), style)
 }
 
 /// Formats a state change as one line.

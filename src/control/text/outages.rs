@@ -1,8 +1,8 @@
 //! Formats the recent outages for `vrrpd why`.
 
 use super::format::time;
-use super::style::{Style, Tone};
-use super::table::columns;
+use super::style::Style;
+use super::table::{below_heading, columns};
 use crate::api::{OutageEvidence, PastOutage};
 
 /// Formats `outages` as an indented table below a heading. Returns an empty string if there are none.
@@ -23,11 +23,7 @@ pub(super) fn table(outages: &[PastOutage], style: Style) -> String {
         ]
     });
     let header = ["START", "NAME", "KIND", "DURATION", "KNOWN FROM", "RESETS", "CAUSE"];
-    let mut text = format!("{}\n", style.paint(Tone::Heading, "Recent outages, newest first:"));
-    for line in columns(header, rows, style.indented(2)).lines() {
-        text += &format!("  {line}\n");
-    }
-    text
+    below_heading("Recent outages, newest first:", &columns(header, rows, style.indented(2)), style)
 }
 
 pub(crate) fn duration(outage: &PastOutage) -> String {

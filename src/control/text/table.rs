@@ -77,6 +77,15 @@ pub(super) fn columns<const N: usize>(
     align_with_notes(&table, &notes, style)
 }
 
+/// Indents `table` below `heading`.
+pub(super) fn below_heading(heading: &str, table: &str, style: Style) -> String {
+    let mut text = format!("{}\n", style.paint(Tone::Heading, heading));
+    for line in table.lines() {
+        text += &format!("  {line}\n");
+    }
+    text
+}
+
 /// Formats rows of equal length in columns.
 pub(super) fn align(rows: &[Vec<Cell>], style: Style) -> String {
     align_with_notes(rows, &[], style)

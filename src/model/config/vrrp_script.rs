@@ -52,6 +52,11 @@ impl VrrpScript {
     /// The end of the name of an instance's own check.
     const RANKING_SUFFIX: &str = "/probe";
 
+    /// Returns the name of the check for the `probe` lines of an instance.
+    pub fn ranking_name(instance: &str) -> String {
+        format!("{instance}{}", Self::RANKING_SUFFIX)
+    }
+
     /// Creates the check for the `probe` lines of an instance.
     pub fn ranking(instance: &str, advert_interval: Duration, probes: Vec<Probe>) -> Self {
         /// The interval is also the timeout, and a busy service often misses a shorter one.
@@ -59,7 +64,7 @@ impl VrrpScript {
         const FALL: NonZeroU32 = NonZeroU32::new(2).unwrap();
 
         Self {
-            name: format!("{instance}{}", Self::RANKING_SUFFIX),
+            name: Self::ranking_name(instance),
             test: Test::Ranking(probes),
             // Two failed runs then take as long as the three missed adverts of a dead master.
             interval: (advert_interval * 3 / 2).max(MIN_INTERVAL),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd_config::lint::Detects;
 use vrrpd_model::units::Rank;
 
-use super::profile::{Check, Feature, Profile};
+use super::profile::{Check, DRAIN_LINE, Feature, Profile};
 use super::{Cost, Downtime, Event, Proposal, Site};
 
 const FAST_INTERVAL: Duration = Duration::from_millis(100);
@@ -77,8 +77,7 @@ impl Advice {
     fn add_probe(&mut self, site: &Site<'_>) {
         let profile = &self.profile;
         // A web server on a router is not what its clients use.
-        let only_forwards = profile.has(Feature::Gateway) && profile.checks.is_empty();
-        if profile.has(Feature::Takeover) || profile.has(Feature::VirtualServer) || only_forwards {
+        if profile.has(Feature::Takeover) || profile.has(Feature::VirtualServer) || profile.only_forwards() {
             return;
         }
         let obstacles = [
@@ -116,10 +115,9 @@ impl Advice {
             (Feature::Gateway, "it does not keep the connections that a gateway forwards"),
         ];
         if !self.refuses("`drain_connections`", &obstacles) {
-            let line = "drain_connections 60".to_owned();
-            self.profile.lines.push(line.clone());
+            self.profile.lines.push(DRAIN_LINE.to_owned());
             self.profile.features.push(Feature::Drain);
-            self.propose(line, &[Event::PlannedMove]);
+            self.propose(DRAIN_LINE.to_owned(), &[Event::PlannedMove]);
         }
     }
 

@@ -77,12 +77,13 @@ fn service_downtime(profile: &Profile, event: Event, note: &mut impl FnMut(Strin
     let downtime =
         if failing.is_empty() { Downtime::NotDetected } else { simulate(profile, [simulated; 2], weights) };
 
-    let reason = why_unknown(profile);
+    if downtime == Downtime::NotDetected
+        && let Some(reason) = why_unknown(profile)
+    {
+        note(reason.to_owned());
+        return Downtime::Unknown;
+    }
     match (&downtime, weights) {
-        (Downtime::NotDetected, _) if reason.is_some() => {
-            note(reason.unwrap_or_default().to_owned());
-            return Downtime::Unknown;
-        }
         (Downtime::NotDetected, Some(1..)) => {
             note("the check fails, but its weight does not move the VIP".to_owned())
         }
@@ -161,7 +162,7 @@ fn connections(profile: &Profile, event: Event, downtime: &Downtime) -> Connecti
         }
         _ if profile.has(Feature::VirtualServer) => Connections::Broken,
         // Forwarded connections depend on the firewall.
-        _ if profile.has(Feature::Gateway) && profile.checks.is_empty() => Connections::Unknown,
+        _ if profile.only_forwards() => Connections::Unknown,
         (Event::PowerLoss, _) if has_resets && profile.has(Feature::Nodes) => Connections::Reset,
         (Event::PlannedMove, _) if profile.has(Feature::Drain) => Connections::Kept,
         (Event::PlannedMove, _) if has_resets => Connections::Reset,

@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use vrrpd_config::lint::{Detects, ServiceCheck, ServiceChecks};
 use vrrpd_model::config::virtual_server::{BalancedTraffic, Protocol};
-use vrrpd_model::config::{Authentication, DrainScope, Model, Preemption, VrrpInstance};
+use vrrpd_model::config::{Authentication, DrainScope, Model, Preemption, VrrpInstance, VrrpScript};
 use vrrpd_model::units::{Rank, Version};
 
 use super::Site;
 
 /// The manual warns against short intervals with hundreds of instances.
 const MANY_INSTANCES: usize = 200;
+/// The name of the instance in a generated configuration.
+const INSTANCE: &str = "vip";
+pub(super) const DRAIN_LINE: &str = "drain_connections 60";
 
 /// The settings of an instance or a sync group. It has no names, so that many instances share one simulation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -220,7 +223,7 @@ fn election_lines(instance: &VrrpInstance) -> Vec<String> {
     } else if instance.is_ranked {
         lines.push("fast_handover off".to_owned());
     }
-    lines.extend(instance.drain_connections.map(|_| "drain_connections 60".to_owned()));
+    lines.extend(instance.drain_connections.map(|_| DRAIN_LINE.to_owned()));
     lines
 }
 
@@ -245,13 +248,18 @@ impl Check {
 
     /// Returns the name of the check at `index` in the generated configuration.
     pub(super) fn name(&self, index: usize) -> String {
-        if self.kind == CheckKind::Ranking { "vip/probe".to_owned() } else { format!("check{index}") }
+        if self.kind == CheckKind::Ranking { VrrpScript::ranking_name(INSTANCE) } else { format!("check{index}") }
     }
 }
 
 impl Profile {
     pub(super) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// Whether the node is a gateway without a service of its own.
+    pub(super) fn only_forwards(&self) -> bool {
+        self.has(Feature::Gateway) && self.checks.is_empty()
     }
 
     pub(super) fn is_ranked(&self) -> bool {
@@ -284,7 +292,7 @@ impl Profile {
             instance += "\nprobe tcp 127.0.0.1:1";
         }
         format!(
-            "{blocks}vrrp_instance vip {{\ninterface eth0\nvirtual_router_id 1\npriority {priority}\n{instance}\n\
+            "{blocks}vrrp_instance {INSTANCE} {{\ninterface eth0\nvirtual_router_id 1\npriority {priority}\n{instance}\n\
              virtual_ipaddress {{\n192.0.2.100/24\n}}\n}}\n"
         )
     }

@@ -26,7 +26,7 @@ pub struct InstanceRecord {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct OutageLog {
     instances: FxHashMap<Identity, InstanceLog>,
-    instance_count: usize,
+    configured: FxHashSet<Identity>,
     /// Outages that have ended before this time are not counted. `None` while stored records are being added.
     counts_from: Option<Timestamp>,
 }
@@ -42,9 +42,12 @@ struct InstanceLog {
 impl OutageLog {
     /// Applies a configuration with these instances, and drops the records of others.
     pub fn configure(&mut self, instances: impl IntoIterator<Item = Identity>) {
-        let configured: FxHashSet<Identity> = instances.into_iter().collect();
-        self.instances.retain(|identity, _| configured.contains(identity));
-        self.instance_count = configured.len();
+        self.configured = instances.into_iter().collect();
+        self.instances.retain(|identity, _| self.configured.contains(identity));
+    }
+
+    pub fn is_configured(&self, instance: Identity) -> bool {
+        self.configured.contains(&instance)
     }
 
     /// Counts the outages that end after this Unix time.
@@ -55,7 +58,7 @@ impl OutageLog {
     /// Adds a record, or updates the one with the same ID. Returns whether that has changed the log.
     pub fn add(&mut self, InstanceRecord { instance, record }: &InstanceRecord) -> bool {
         let limit =
-            (RECORDS_PER_CLASS / self.instance_count.max(1)).clamp(MIN_PER_INSTANCE, MAX_PER_INSTANCE);
+            (RECORDS_PER_CLASS / self.configured.len().max(1)).clamp(MIN_PER_INSTANCE, MAX_PER_INSTANCE);
         let log = self.instances.entry(*instance).or_default();
         let before = covered_time(log.outages());
         if !log.insert(record, limit) {

@@ -4,11 +4,11 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::net::IpAddr;
 
-use nix::ifaddrs::getifaddrs;
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_control::Outcome;
 use vrrpd_control::moves::MoveRequest;
 use vrrpd_control::text::count;
+use vrrpd_host::OwnAddresses;
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::{DrainObstacle, DrainScope, Model};
 use vrrpd_proto::engine::OperatorAction;
@@ -131,7 +131,8 @@ impl InstanceVips {
 /// Describes the connections to those of `vips` that this host has. Returns `None` if it finds none. Blocks.
 fn describe_connections(vips: &FxHashMap<IpAddr, NoDrain>) -> Option<String> {
     // A backup may still have the sockets of an earlier term as MASTER.
-    let held: FxHashSet<IpAddr> = own_addresses().filter(|address| vips.contains_key(address)).collect();
+    let own = OwnAddresses::read().ok()?;
+    let held: FxHashSet<IpAddr> = vips.keys().copied().filter(|vip| own.contains(*vip)).collect();
     if held.is_empty() {
         return None;
     }
@@ -148,12 +149,4 @@ fn describe_connections(vips: &FxHashMap<IpAddr, NoDrain>) -> Option<String> {
         }
     };
     Some(format!("The move has cut off {}. {remedy}", count(connections.len(), "open TCP connection")))
-}
-
-fn own_addresses() -> impl Iterator<Item = IpAddr> {
-    getifaddrs().into_iter().flatten().filter_map(|interface| {
-        let address = interface.address?;
-        let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
-        v4.or(address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))
-    })
 }

@@ -3,7 +3,7 @@
 //! A change is appended to the file at once, so that it survives `kill -9`. The file is rewritten from memory when it has
 //! doubled in size, which bounds it. One write runs at a time, on a blocking thread, so a hung disk delays nothing else.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -65,8 +65,6 @@ struct State {
     history: History,
     servers: ServerHistory,
     outages: OutageLog,
-    /// The configured instances.
-    identities: HashSet<Identity>,
     /// Whether the file is written. Nothing can show the history while the control socket is disabled.
     is_enabled: bool,
     /// Whether the file lacks some changes.
@@ -157,7 +155,7 @@ impl HistoryStore {
         let mut state = self.shared.lock();
         for record in records {
             // The control process could otherwise make the log grow without a limit.
-            let is_accepted = record.record.is_own() || state.identities.contains(&record.instance);
+            let is_accepted = record.record.is_own() || state.outages.is_configured(record.instance);
             if is_accepted && state.outages.add(&record) {
                 state.queue([Entry::Outage(record)]);
             }
@@ -215,8 +213,7 @@ impl Drop for HistoryStore {
 
 impl State {
     fn configure_outages(&mut self, instances: &[Arc<VrrpInstance>]) {
-        self.identities = Identity::of_all(instances).into_iter().collect();
-        self.outages.configure(self.identities.iter().copied());
+        self.outages.configure(Identity::of_all(instances));
     }
 
     /// Queues entries for the file.
