@@ -120,7 +120,7 @@ groups:
         expr: |
           max without (severity) (
             max_over_time(vrrpd_problem{
-              code!~"maintenance|no_standby|switchover_hold|no_master|master_failing|client_probe_failed|flapping"
+              code!~"maintenance|moves_paused|no_standby|switchover_hold|no_master|master_failing|client_probe_failed|flapping"
             }[2m])
             or vrrpd_problem{code=~"no_master|client_probe_failed", severity="warning"}
           )
@@ -215,7 +215,7 @@ groups:
           description: "Run `vrrpd why {{ $labels.name }}` to see the cause of each transition."
 
       - alert: VrrpMaintenanceForgotten
-        expr: vrrpd_problem{code=~"maintenance|switchover_hold"}
+        expr: vrrpd_problem{code=~"maintenance|moves_paused|switchover_hold"}
         for: 24h
         labels:
           severity: info

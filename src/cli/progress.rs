@@ -125,8 +125,9 @@ fn describe_instance(instance: &Instance) -> String {
     if instance.maintenance.is_some() {
         notes.push("in maintenance".to_owned());
     }
-    if instance.hold.is_some() {
-        notes.push("held by a switchover".to_owned());
+    if let Some(hold) = &instance.hold {
+        let note = if hold.is_pause { "automatic moves paused" } else { "not preempting after a switchover" };
+        notes.push(note.to_owned());
     }
 
     if let Some(pending) = &instance.waits_for {

@@ -28,7 +28,7 @@ fn candidates_depend_on_the_subcommand_and_the_position() {
         ("status ", "web pair fwmark:3"),
         ("status --ex", "--expect"),
         ("status --check --expect web=m", "web=master"),
-        ("maintenance ", "on off"),
+        ("maintenance ", "on pause off"),
         ("maintenance on --reason x ", "web pair"),
         ("maintenance on web p", "pair"),
         ("maintenance on --for ", ""),

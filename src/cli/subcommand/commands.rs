@@ -54,7 +54,7 @@ pub(in crate::cli) enum CommandArgs {
         #[arg(long)]
         json: bool,
     },
-    /// Take instances out of service, or put them back
+    /// Take instances out of service, pause automatic moves, or end both
     ///
     /// `maintenance on` moves the VIPs to another node. This node then does not take over, even if all other nodes
     /// fail. Maintenance survives reloads, restarts and reboots. The command is undone and the exit status is 1 if no
@@ -66,12 +66,15 @@ pub(in crate::cli) enum CommandArgs {
     /// drain_connections, the command finally waits until this node's TCP connections have ended, and fails if the probe gets
     /// no answer by then. The daemon completes the command even if you interrupt it.
     ///
-    /// `maintenance off` lets the instances take part in elections again. The command waits up to 30 s for this node's
+    /// `maintenance pause` keeps the VIPs where they are, whatever the health checks and client probes show. Run it on
+    /// every node. A backup still takes over from a master that stops or enters FAULT. A reboot ends the pause.
+    ///
+    /// `maintenance off` ends maintenance or a pause. The command waits up to 30 s for this node's
     /// health checks to pass, and is refused if they still fail. With a `nodes` line, the command is also refused if it
     /// would cause a split brain or drop a VIP. --force overrides both refusals. If this node is about to preempt, and
     /// `nodes` and client_probe are set, the command waits until the probe gets an answer from this node.
     Maintenance {
-        /// Whether to enter or leave maintenance
+        /// What to do
         #[arg(value_name = "MODE")]
         mode: MaintenanceMode,
         #[command(flatten)]
@@ -79,7 +82,7 @@ pub(in crate::cli) enum CommandArgs {
         /// Text to show in `status` and `why`
         #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
         reason: Option<String>,
-        /// Leave maintenance after this time, such as 90s, 1.5h, 1h30m or 2d
+        /// End the maintenance or pause after this time, such as 90s, 1.5h, 1h30m or 2d
         #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
         lasts: Option<u32>,
         /// Leave maintenance at the next reboot
@@ -231,6 +234,7 @@ pub(in crate::cli) struct Instances {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(in crate::cli) enum MaintenanceMode {
     On,
+    Pause,
     Off,
 }
 
@@ -269,6 +273,16 @@ impl CommandArgs {
                 let lasts = lasts.map(u64::from);
                 let verify = !no_verify && !force;
                 (ControlCommand::Switchover { names, all, release, force, to, back, lasts, verify }, json)
+            }
+            Self::Maintenance { mode: MaintenanceMode::Pause, until_boot, release, force, no_verify, .. }
+                if until_boot || release || force || no_verify =>
+            {
+                return Err(Outcome::usage("`maintenance pause` takes only the options --for and --reason"));
+            }
+            Self::Maintenance { mode: MaintenanceMode::Pause, instances, reason, lasts, json, .. } => {
+                let Instances { names, all } = instances;
+                let reason = reason.unwrap_or_default();
+                (ControlCommand::Pause { names, all, reason, lasts: lasts.map(u64::from) }, json)
             }
             Self::Maintenance {
                 mode,

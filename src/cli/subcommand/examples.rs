@@ -22,7 +22,7 @@ pub fn examples(name: &str) -> &'static [&'static str] {
             "vrrpd switchover web --back",
         ],
         "maintenance" => {
-            &["vrrpd maintenance on web --reason upgrade --for 1.5h", "vrrpd maintenance off --all"]
+            &["vrrpd maintenance on web --reason upgrade --for 1.5h", "vrrpd maintenance pause --all --for 1h", "vrrpd maintenance off --all"]
         }
         "reload" => &[
             "vrrpd reload --dry-run",

@@ -111,6 +111,21 @@ pub enum ControlCommand {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         verify: bool,
     },
+    /// Pause automatic moves, as `vrrpd maintenance pause` does. The end of maintenance resumes them.
+    Pause {
+        /// Names of instances or sync groups.
+        #[serde(default)]
+        names: Vec<String>,
+        /// Whether the command applies to all VRRP instances.
+        #[serde(default)]
+        all: bool,
+        /// The operator's reason for the pause, shown by `vrrpd status` and `vrrpd why`.
+        #[serde(default)]
+        reason: String,
+        /// Seconds after which the pause ends.
+        #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
+        lasts: Option<u64>,
+    },
 }
 
 /// Longest duration of `--for`, in seconds: 366 days.
@@ -155,6 +170,7 @@ impl ControlCommand {
             Self::Service { lasts: Some(seconds), .. }
             | Self::Switchover { lasts: Some(seconds), .. }
             | Self::Maintenance { lasts: Some(seconds), .. }
+            | Self::Pause { lasts: Some(seconds), .. }
                 if !(1..=u64::from(MAX_COMMAND_SECONDS)).contains(seconds) =>
             {
                 return Err(InvalidCommand::DurationOutOfRange);
@@ -172,7 +188,7 @@ impl ControlCommand {
                 return Err(InvalidCommand::ToWithOptions);
             }
             Self::Switchover { names, all, .. } => (names, *all),
-            Self::Maintenance { reason, .. } if reason.len() > MAX_REASON_LEN => {
+            Self::Maintenance { reason, .. } | Self::Pause { reason, .. } if reason.len() > MAX_REASON_LEN => {
                 return Err(InvalidCommand::ReasonTooLong(MAX_REASON_LEN));
             }
             Self::Maintenance { on: false, reason, lasts, until_boot, release, .. }
@@ -183,7 +199,7 @@ impl ControlCommand {
             Self::Maintenance { lasts: Some(_), until_boot: true, .. } => {
                 return Err(InvalidCommand::DurationAndUntilBoot);
             }
-            Self::Maintenance { names, all, .. } => (names, *all),
+            Self::Maintenance { names, all, .. } | Self::Pause { names, all, .. } => (names, *all),
         };
         match (names.is_empty(), all) {
             (true, false) => Err(InvalidCommand::NoInstance),
@@ -220,7 +236,7 @@ impl ControlCommand {
                 format!("the probe of service {}", visible(name))
             }
             Self::Fenced { names } => format!("etcd to record that {} has been fenced", summary(names)),
-            Self::Announce { .. } | Self::Server(_) | Self::Service { .. } | Self::Maintenance { .. } => {
+            Self::Announce { .. } | Self::Server(_) | Self::Service { .. } | Self::Maintenance { .. } | Self::Pause { .. } => {
                 return None;
             }
         };

@@ -120,10 +120,13 @@ pub struct AdminStatus {
     /// Whether the node is unserving, so that `by` names no user. Omitted if false.
     #[serde(rename = "automatic", default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_automatic: bool,
+    /// Whether `vrrpd maintenance pause` has paused automatic moves. Omitted if false.
+    #[serde(rename = "pause", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pause: bool,
 }
 
 impl From<&CommandInfo> for AdminStatus {
-    fn from(CommandInfo { at, by, reason, until, until_boot, is_automatic, .. }: &CommandInfo) -> Self {
+    fn from(CommandInfo { at, by, reason, until, until_boot, is_automatic, is_pause, .. }: &CommandInfo) -> Self {
         let time = |seconds| Timestamp::from_unix(Duration::from_secs(seconds));
         let (since, until) = (time(*at), until.map(time));
         Self {
@@ -133,6 +136,7 @@ impl From<&CommandInfo> for AdminStatus {
             until,
             until_boot: *until_boot,
             is_automatic: *is_automatic,
+            is_pause: *is_pause,
         }
     }
 }

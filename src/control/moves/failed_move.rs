@@ -286,6 +286,7 @@ fn describe_state(group: &GroupObservation) -> String {
         None => "no node is known to be MASTER".to_owned(),
     };
     match group.admin {
+        AdminState::Hold if group.is_paused => format!("{master}, and automatic moves are paused"),
         AdminState::Hold if group.is_unserving => format!("{master}, and this node is unserving"),
         AdminState::Maintenance => format!("{master}, and this node is in maintenance"),
         AdminState::Hold => format!("{master}, and this node does not preempt after its switchover"),

@@ -50,7 +50,7 @@ pub(super) struct Failover {
 }
 
 impl Failover {
-    /// Takes an observation of `group`. Nothing is decided while the group `is_moving`.
+    /// Takes an observation of `group`. Nothing is decided while the group `is_moving`, or is paused.
     pub(super) fn observe(
         &mut self,
         now: Instant,
@@ -60,8 +60,8 @@ impl Failover {
     ) -> Option<Decision> {
         self.record_results(now, &group.name, observed);
         let suspected = self.suspected.take();
-        self.is_deciding = !observed.failures.is_empty() && !observed.is_passing;
-        if is_moving {
+        self.is_deciding = !observed.failures.is_empty() && !observed.is_passing && !group.is_paused;
+        if is_moving || group.is_paused {
             self.logged_obstacle = None;
             return None;
         }

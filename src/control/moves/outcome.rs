@@ -235,6 +235,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::RejoinedInFault(_)
         | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
         | TargetOutcome::OtherVips
+        | TargetOutcome::Paused
         | TargetOutcome::Restored
         | TargetOutcome::IsStandby(..)
         | TargetOutcome::IsMaster => true,
@@ -427,6 +428,10 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
              status` shows the cause, and `vrrpd maintenance on {argument} --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(master)),
+        TargetOutcome::Paused => format!(
+            "{name}: automatic moves are paused on this node. Run the same command on every other node, and \
+             `vrrpd maintenance off {argument}` on each to resume"
+        ),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
         TargetOutcome::Rejoined(ours, true, AdvertStatus::From(_, theirs)) if theirs < ours => format!(
             "{name} is out of maintenance; this node (priority {ours}) will take over from {peer} (priority {theirs})"

@@ -50,6 +50,7 @@ fn group(holder: &str, evidence: char) -> GroupObservation {
         role: if is_own { Role::Master } else { Role::Backup },
         admin: AdminState::Ordinary,
         is_unserving: false,
+        is_paused: false,
         fails_own_test: false,
         holder_serves_others: false,
         holder: Some(holder.to_owned()),

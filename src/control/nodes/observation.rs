@@ -27,6 +27,8 @@ pub struct GroupObservation {
     pub(crate) role: Role,
     pub(crate) admin: AdminState,
     pub(crate) is_unserving: bool,
+    /// Whether automatic moves are paused on this node.
+    pub(crate) is_paused: bool,
     pub(crate) fails_own_test: bool,
     /// Whether the holder's own test passes, and it answers most other hosts wherever a probe fails.
     pub(crate) holder_serves_others: bool,
@@ -158,6 +160,7 @@ fn observe_group(
         role,
         admin: members.iter().map(|one| one.own().admin).max().unwrap_or_default(),
         is_unserving: members.iter().any(|one| one.own().is_unserving),
+        is_paused: members.iter().any(|one| one.own().is_paused),
         fails_own_test: members.iter().any(|one| one.report().fails_own_test()),
         holder_serves_others: holder_serves_others(members),
         has_no_master: holder.is_none() && members.iter().all(|one| one.report().no_master),

@@ -1,5 +1,5 @@
-//! Describes administrative states: maintenance, the hold after a switchover, and an unmanaged service. The text is not
-//! escaped yet.
+//! Describes administrative states: maintenance, a pause, the hold after a switchover, and an unmanaged service. The
+//! text is not escaped yet.
 
 use chrono::Utc;
 use vrrpd_model::text::name_argument;
@@ -17,13 +17,20 @@ fn describe_unserving(state: &AdminStatus) -> String {
     format!("unserving since {}: {}", clock(state.since), state.reason)
 }
 
-/// Returns the notes of `vrrpd status` for an instance that is in maintenance or held after a switchover.
+fn describe_hold(state: &AdminStatus) -> String {
+    if state.is_automatic {
+        describe_unserving(state)
+    } else if state.is_pause {
+        describe(state, "automatic moves paused")
+    } else {
+        describe(state, "not preempting after a switchover")
+    }
+}
+
+/// Returns the notes of `vrrpd status` for an instance that has an administrative state.
 pub(super) fn notes(instance: &Instance) -> impl Iterator<Item = String> {
     let maintenance = instance.maintenance.as_ref().map(|one| describe(one, "in maintenance"));
-    let hold = instance.hold.as_ref().map(|one| {
-        if one.is_automatic { describe_unserving(one) } else { describe(one, "held after a switchover") }
-    });
-    maintenance.into_iter().chain(hold)
+    maintenance.into_iter().chain(instance.hold.as_deref().map(describe_hold))
 }
 
 /// Returns the sentences of `vrrpd why` for those states, with the command that ends each.
@@ -40,8 +47,11 @@ pub(super) fn sentences(instance: &Instance) -> Vec<String> {
         sentences.push(format!(
             "{name} has been {what}. After a repair, run `vrrpd switchover --back {argument}`"
         ));
+    } else if let Some(one) = instance.hold.as_ref().filter(|one| one.is_pause) {
+        let what = describe(one, "has paused its automatic moves");
+        sentences.push(format!("{name} {what}. To resume them, run `vrrpd maintenance off {argument}`"));
     } else if let Some(one) = &instance.hold {
-        let what = describe(one, "has been held after a switchover");
+        let what = describe(one, "has not been preempting after a switchover");
         let outranks_master =
             instance.master.as_ref().is_none_or(|master| master.priority < instance.priority);
         let command = if instance.preempt && outranks_master {

@@ -83,6 +83,7 @@ pub enum Code {
     FailoverSuspended,
     MasterNotInPeers,
     BriefTakeover,
+    MovesPaused,
 }
 
 /// The fixed properties of a [`Code`].
@@ -333,8 +334,15 @@ impl Code {
             Self::SwitchoverHold => (
                 "switchover_hold",
                 Warning,
-                "Held after a switchover, or unserving",
-                "Run `vrrpd switchover --back NAME` to end the hold.",
+                "Not preempting after a switchover, or unserving",
+                "When this node is healthy, run `vrrpd switchover --back NAME` to let it take the VIP again.",
+            ),
+            Self::MovesPaused => (
+                "moves_paused",
+                Warning,
+                "Automatic moves paused",
+                "Run `vrrpd maintenance off NAME` on each node when the incident is over. Until then a failing service \
+                 does not move the VIP.",
             ),
             Self::MoveFailed => (
                 "move_failed",

@@ -48,8 +48,7 @@ pub enum AdminState {
     /// The instance takes part in the election as configured.
     #[default]
     Ordinary,
-    /// After a switchover: the instance does not preempt, as with `nopreempt`, until the master fails or
-    /// resigns.
+    /// After a switchover, or while automatic moves are paused: the instance does not preempt, as with `nopreempt`.
     Hold,
     /// During a switchover: the instance stays MASTER with the lowest priority until a peer preempts it.
     Yielding,

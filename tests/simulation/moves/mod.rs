@@ -9,5 +9,6 @@ mod failover;
 mod firewall;
 mod harness;
 mod interruptions;
+mod pause;
 mod ranks;
 mod unserving;

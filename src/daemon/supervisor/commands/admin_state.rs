@@ -1,4 +1,4 @@
-//! The administrative state that outlives all processes: instances in maintenance or held after a switchover,
+//! The administrative state that outlives all processes: instances in maintenance, paused or with a switchover hold,
 //! and unmanaged services.
 //!
 //! It is stored on disk, so that maintenance survives a reboot. A disk may be slow, so the file is written on

@@ -176,6 +176,10 @@ impl Commands {
                 };
                 (names, action, command_info(&by, lasts))
             }
+            ControlCommand::Pause { names, reason, lasts, .. } => {
+                info!("pause of automatic moves of {} requested by {by}", describe(&names));
+                (names, OperatorAction::Pause, CommandInfo { reason, is_pause: true, ..command_info(&by, lasts) })
+            }
             ControlCommand::Maintenance { on: false, names, .. } => {
                 info!("end of maintenance of {} requested by {by}", describe(&names));
                 (names, OperatorAction::LeaveMaintenance, CommandInfo::default())

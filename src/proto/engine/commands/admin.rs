@@ -47,11 +47,15 @@ impl AdminStateTable {
 
     /// Whether the instance is in maintenance, on hold after a switchover, or unserving.
     pub(crate) fn is_out_of_service(&self, id: InstanceId) -> bool {
-        self.get(id).is_some_and(is_lasting)
+        self.get(id).is_some_and(|entry| is_lasting(entry) && !entry.is_pause())
     }
 
     pub(crate) fn is_unserving(&self, id: InstanceId) -> bool {
         self.get(id).is_some_and(AdminOverride::is_unserving)
+    }
+
+    pub(crate) fn is_paused(&self, id: InstanceId) -> bool {
+        self.get(id).is_some_and(AdminOverride::is_pause)
     }
 
     pub(crate) fn has_changed(&self) -> bool {
@@ -172,13 +176,13 @@ impl AdminStateTable {
             return expired;
         }
         for (slot, id) in Slot::enumerate(instances.ids()) {
-            if let Some(AdminOverride { state, info, .. }) = self.get(id)
-                && info.expires.is_some_and(|expires| expires <= now)
+            if let Some(entry) = self.get(id)
+                && entry.info.expires.is_some_and(|expires| expires <= now)
             {
                 info!(
                     "({}) {} ended: the time given with --for has passed",
                     model.instances[slot].name,
-                    describe(*state)
+                    describe(entry)
                 );
                 self.by_id.remove(&id);
                 self.unheard.end(id);
@@ -293,7 +297,7 @@ fn carry_over<'a>(
             }
         } else if is_lasting(state) {
             let name = old.name().unwrap_or("a saved instance");
-            info!("{} of {name} ended: the instance is no longer configured", describe(state.state));
+            info!("{} of {name} ended: the instance is no longer configured", describe(state));
         }
     }
     // Only a remaining instance passes it on, so that an unrelated configuration does not start in maintenance.
@@ -309,7 +313,7 @@ fn is_maintenance(state: &AdminOverride) -> bool {
 }
 
 fn is_operator_hold(state: &AdminOverride) -> bool {
-    state.state == AdminState::Hold && !state.is_unserving()
+    state.state == AdminState::Hold && !state.outlasts_moves()
 }
 
 /// Whether a state outlasts the command that set it.
@@ -318,6 +322,12 @@ fn is_lasting(state: &AdminOverride) -> bool {
 }
 
 /// Names an administrative state in log messages.
-fn describe(state: AdminState) -> &'static str {
-    if state == AdminState::Maintenance { "maintenance" } else { "switchover hold" }
+fn describe(state: &AdminOverride) -> &'static str {
+    if is_maintenance(state) {
+        "maintenance"
+    } else if state.is_pause() {
+        "pause of automatic moves"
+    } else {
+        "switchover hold"
+    }
 }

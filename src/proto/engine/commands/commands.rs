@@ -259,6 +259,14 @@ impl Commands {
                 }
                 return Progress::NoOutcome;
             }
+            // Maintenance already keeps the node from taking over, and must not end by accident.
+            OperatorAction::Pause if group.admin_state() == AdminState::Maintenance => {
+                return Progress::Ended(TargetOutcome::InMaintenance(group.adverts(now)));
+            }
+            OperatorAction::Pause => {
+                out.push(group.set_state(command.with(AdminState::Hold)));
+                return Progress::Ended(TargetOutcome::Paused);
+            }
             OperatorAction::Return if group.admin_state() == AdminState::Hold => {
                 out.push(group.set_state(AdminOverride::default()));
                 return if group.unserving().is_some() { Progress::Serving } else { Progress::MayReturn };
@@ -470,7 +478,9 @@ impl Commands {
 fn sets_admin_state(action: OperatorAction, group: ElectionGroup<'_>) -> bool {
     match action {
         OperatorAction::EnterMaintenance { force: true, .. } | OperatorAction::LeaveMaintenance => true,
-        OperatorAction::EnterMaintenance { .. } | OperatorAction::VerifiedMove { maintenance: true, .. } => {
+        OperatorAction::EnterMaintenance { .. }
+        | OperatorAction::VerifiedMove { maintenance: true, .. }
+        | OperatorAction::Pause => {
             group.admin_state() != AdminState::Maintenance
         }
         OperatorAction::SwitchOver { .. }

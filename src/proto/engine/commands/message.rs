@@ -65,6 +65,9 @@ pub struct CommandInfo {
     /// Whether this node's own test was failing at that time, so that the test can also show the repair.
     #[serde(default)]
     pub own_test_failed: bool,
+    /// Whether the command is `maintenance pause`.
+    #[serde(default, rename = "pause")]
+    pub is_pause: bool,
 }
 
 impl CommandInfo {
@@ -147,6 +150,8 @@ pub enum OperatorAction {
     EndUnserving,
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
+    /// Keep the VIPs where they are: neither preempt nor give way, but still take over from a master that is gone.
+    Pause,
     /// Leave maintenance mode and take part in the election again.
     LeaveMaintenance,
     /// Run a `vrrpd service` subcommand on the named service.
@@ -230,6 +235,8 @@ pub enum TargetOutcome {
     Unmanaged(String),
     /// The instance is in maintenance mode. The field is the current master.
     InMaintenance(AdvertStatus),
+    /// Automatic moves are paused on this node.
+    Paused,
     /// The instance takes part in the election again. The fields are its priority, whether it preempts, and
     /// the current master.
     Rejoined(Priority, bool, AdvertStatus),
@@ -357,6 +364,16 @@ impl AdminOverride {
     /// Whether the node has the rank unserving. That is stored as an automatic hold, which 2.0.0 can read.
     pub fn is_unserving(&self) -> bool {
         self.state == AdminState::Hold && self.info.is_automatic
+    }
+
+    /// Whether automatic moves are paused. That too is stored as a hold.
+    pub fn is_pause(&self) -> bool {
+        self.state == AdminState::Hold && self.info.is_pause
+    }
+
+    /// Whether this is a hold that continues while the instance is MASTER, and after a switchover.
+    pub(super) fn outlasts_moves(&self) -> bool {
+        self.is_unserving() || self.is_pause()
     }
 
     /// Returns a copy of this operator override with its state replaced by `state`.

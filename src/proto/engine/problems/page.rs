@@ -172,7 +172,7 @@ impl ProblemView<'_> {
         self.engine.operator.admin().state(self.engine.instances.id(slot)) == AdminState::Maintenance
     }
 
-    /// Returns the warning for a maintenance or a switchover hold. The first member of a sync group reports it for all.
+    /// Returns the warning for a maintenance, a pause or a switchover hold. The first member of a sync group reports it for all.
     fn admin_state(&self, slot: Slot) -> Option<Problem> {
         let EngineView { instances, groups, operator, .. } = self.engine;
         let (members, subject) = match groups.with_siblings(slot) {
@@ -190,6 +190,9 @@ impl ProblemView<'_> {
         let (code, summary, failures) = match entry.state {
             AdminState::Maintenance => {
                 (Code::Maintenance, format!("{subject} is in maintenance"), self.failures(members))
+            }
+            AdminState::Hold if entry.is_pause() => {
+                (Code::MovesPaused, format!("{subject} has paused its automatic moves on this node"), Vec::new())
             }
             AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => {
                 (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover"), Vec::new())

@@ -11,7 +11,7 @@ use vrrpd_control::moves::{MoveKind, MoveRequest};
 use vrrpd_control::nodes::NodeReport;
 use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{IfName, Instant, Rank};
-use vrrpd_proto::engine::{OperatorAction, OperatorCommand};
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::AdminState;
 use vrrpd_simulate::lan::{Interface, Lan, Machine, Random};
@@ -173,11 +173,20 @@ impl Cluster {
         self.send(node, OperatorAction::LeaveMaintenance, None);
     }
 
+    /// Runs `maintenance pause` on every node.
+    pub(crate) fn pause(&mut self) {
+        for node in 0..self.layout.nodes {
+            let id = self.send(node, OperatorAction::Pause, None);
+            assert!(self.outcome(id).is_success());
+        }
+    }
+
     fn send(&mut self, node: usize, action: OperatorAction, kind: Option<MoveKind>) -> u32 {
         self.note(&format!("{action:?} on node {node}"));
         self.last_id += 1;
         let names = vec![INSTANCE.to_owned()];
-        let command = OperatorCommand { id: self.last_id, names, action, info: Arc::default() };
+        let info = CommandInfo { is_pause: action == OperatorAction::Pause, ..CommandInfo::default() };
+        let command = OperatorCommand { id: self.last_id, names, action, info: Arc::new(info) };
         let request = MoveRequest { command, kind, to: None, is_forced: kind.is_none() };
         self.daemons[node].moves.begin(self.lan.now(), request);
         self.last_id

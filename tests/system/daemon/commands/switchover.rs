@@ -54,7 +54,7 @@ fn there_and_back(protocol: Protocol) {
         assert!(output.contains("run the command on the MASTER"), "{output}");
         let stays = || pair.backup.has_address(vip) && !pair.master.has_address(vip);
         pair.lab.assert_holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
-        assert!(run_command(&pair.master, &["status"]).1.contains("held after a switchover"));
+        assert!(run_command(&pair.master, &["status"]).1.contains("not preempting after a switchover"));
         let (status, output) = run_command(&pair.master, &["switchover", "--back", "VI_1"]);
         assert_eq!((status, output.as_str()), (Some(0), "VI_1: this node is MASTER\n"));
         pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || {

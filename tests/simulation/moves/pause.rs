@@ -1,0 +1,99 @@
+//! `maintenance pause` on every node.
+
+use vrrpd_control::moves::MoveKind;
+use vrrpd_proto::health::Code;
+
+use super::failover::OUTAGE_LIMIT;
+use super::harness::{Cluster, FIRST, Interruption, Layout, SECOND, Service, for_adjusted_layouts};
+use crate::vrrp::harness::conf::secs;
+
+fn shipped_pair(layout: &mut Layout) {
+    layout.nodes = 2;
+    layout.follow_recipe();
+    layout.make_first_preempt();
+}
+
+fn is_paused_everywhere(cluster: &Cluster) -> bool {
+    (0..cluster.layout().nodes).all(|node| cluster.warns(node, Code::MovesPaused))
+}
+
+fn resume(cluster: &mut Cluster) {
+    for node in 0..cluster.layout().nodes {
+        cluster.force_end_of_maintenance(node);
+    }
+}
+
+#[test]
+fn a_failing_service_moves_the_vips_only_after_the_pause() {
+    for_adjusted_layouts(70_000, 4, Layout::follow_recipe, |cluster| {
+        cluster.pause();
+        for service in [Service::Dead, Service::Up, Service::Hung] {
+            cluster.set_service(FIRST, service);
+            cluster.run_for(secs(15));
+        }
+        assert_eq!(cluster.path(), [FIRST]);
+        assert!(is_paused_everywhere(cluster));
+
+        resume(cluster);
+        cluster.wait_for_holder(secs(3), SECOND);
+        assert!(!cluster.warns(FIRST, Code::MovesPaused));
+    });
+}
+
+#[test]
+fn a_failing_client_probe_moves_the_vips_only_after_the_pause() {
+    for_adjusted_layouts(71_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        cluster.interrupt(FIRST, Interruption::Upgrade);
+        cluster.site.broken.insert(FIRST);
+        cluster.run_for(OUTAGE_LIMIT * 2);
+        assert_eq!(cluster.path(), [FIRST]);
+
+        resume(cluster);
+        cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
+    });
+}
+
+#[test]
+fn a_backup_still_takes_over_from_a_master_that_stops_and_the_pause_continues() {
+    for_adjusted_layouts(72_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        cluster.interrupt(FIRST, Interruption::Restart);
+        cluster.wait_for_holder(secs(3), SECOND);
+
+        cluster.set_service(SECOND, Service::Dead);
+        cluster.run_for(secs(20));
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
+        assert!(is_paused_everywhere(cluster));
+    });
+}
+
+#[test]
+fn a_node_that_was_master_during_a_hiccup_does_not_preempt_afterward() {
+    for_adjusted_layouts(73_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        cluster.tolerate_overlap(secs(2));
+        cluster.freeze(FIRST, secs(1));
+        cluster.run_for(secs(5));
+        let holder = cluster.holder();
+
+        cluster.set_service(holder, Service::Dead);
+        cluster.run_for(secs(15));
+        assert_eq!(cluster.holder(), holder);
+    });
+}
+
+#[test]
+fn a_switchover_moves_the_vips_and_does_not_end_the_pause() {
+    for_adjusted_layouts(74_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        for (from, to) in [(FIRST, SECOND), (SECOND, FIRST)] {
+            let id = cluster.command(from, MoveKind::Switchover);
+            let outcome = cluster.outcome(id);
+            assert!(outcome.is_success(), "{outcome:?}");
+            cluster.run_for(secs(3));
+            assert_eq!(cluster.holder(), to);
+            assert!(is_paused_everywhere(cluster));
+        }
+    });
+}
