@@ -4,7 +4,7 @@ name: vrrpd
 services:
   vrrpd:
     # If the configuration runs scripts, append -shell.
-    image: localhost/vrrpd:2.0.0
+    image: localhost/vrrpd:2.1.0
     pull_policy: never
     network_mode: host
     # A killed container leaves its virtual IPs on the host until it starts again.

@@ -15,7 +15,7 @@ spec:
   containers:
     - name: vrrpd
       # If the configuration runs scripts, append -shell.
-      image: localhost/vrrpd:2.0.0
+      image: localhost/vrrpd:2.1.0
       # The image is imported on each node. If you push it to a registry, use IfNotPresent.
       imagePullPolicy: Never
       # There are no limits, because CPU throttling delays advertisements, and an OOM kill leaves the VIP on the node.

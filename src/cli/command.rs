@@ -105,7 +105,9 @@ fn wait_for_drains(
 /// Returns the instances and sync groups that `command` moves between nodes.
 fn instances_of(command: &ControlCommand) -> &[String] {
     match command {
-        ControlCommand::Switchover { names, .. } | ControlCommand::Maintenance { names, .. } | ControlCommand::Pause { names, .. } => names,
+        ControlCommand::Switchover { names, .. }
+        | ControlCommand::Maintenance { names, .. }
+        | ControlCommand::Pause { names, .. } => names,
         _ => &[],
     }
 }

@@ -274,9 +274,9 @@ impl CommandArgs {
                 let verify = !no_verify && !force;
                 (ControlCommand::Switchover { names, all, release, force, to, back, lasts, verify }, json)
             }
-            Self::Maintenance { mode: MaintenanceMode::Pause, until_boot, release, force, no_verify, .. }
-                if until_boot || release || force || no_verify =>
-            {
+            Self::Maintenance {
+                mode: MaintenanceMode::Pause, until_boot, release, force, no_verify, ..
+            } if until_boot || release || force || no_verify => {
                 return Err(Outcome::usage("`maintenance pause` takes only the options --for and --reason"));
             }
             Self::Maintenance { mode: MaintenanceMode::Pause, instances, reason, lasts, json, .. } => {

@@ -21,9 +21,11 @@ pub fn examples(name: &str) -> &'static [&'static str] {
             "vrrpd switchover --all --for 30m",
             "vrrpd switchover web --back",
         ],
-        "maintenance" => {
-            &["vrrpd maintenance on web --reason upgrade --for 1.5h", "vrrpd maintenance pause --all --for 1h", "vrrpd maintenance off --all"]
-        }
+        "maintenance" => &[
+            "vrrpd maintenance on web --reason upgrade --for 1.5h",
+            "vrrpd maintenance pause --all --for 1h",
+            "vrrpd maintenance off --all",
+        ],
         "reload" => &[
             "vrrpd reload --dry-run",
             "vrrpd reload",

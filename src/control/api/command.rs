@@ -188,7 +188,9 @@ impl ControlCommand {
                 return Err(InvalidCommand::ToWithOptions);
             }
             Self::Switchover { names, all, .. } => (names, *all),
-            Self::Maintenance { reason, .. } | Self::Pause { reason, .. } if reason.len() > MAX_REASON_LEN => {
+            Self::Maintenance { reason, .. } | Self::Pause { reason, .. }
+                if reason.len() > MAX_REASON_LEN =>
+            {
                 return Err(InvalidCommand::ReasonTooLong(MAX_REASON_LEN));
             }
             Self::Maintenance { on: false, reason, lasts, until_boot, release, .. }
@@ -236,7 +238,11 @@ impl ControlCommand {
                 format!("the probe of service {}", visible(name))
             }
             Self::Fenced { names } => format!("etcd to record that {} has been fenced", summary(names)),
-            Self::Announce { .. } | Self::Server(_) | Self::Service { .. } | Self::Maintenance { .. } | Self::Pause { .. } => {
+            Self::Announce { .. }
+            | Self::Server(_)
+            | Self::Service { .. }
+            | Self::Maintenance { .. }
+            | Self::Pause { .. } => {
                 return None;
             }
         };

@@ -126,7 +126,9 @@ pub struct AdminStatus {
 }
 
 impl From<&CommandInfo> for AdminStatus {
-    fn from(CommandInfo { at, by, reason, until, until_boot, is_automatic, is_pause, .. }: &CommandInfo) -> Self {
+    fn from(
+        CommandInfo { at, by, reason, until, until_boot, is_automatic, is_pause, .. }: &CommandInfo,
+    ) -> Self {
         let time = |seconds| Timestamp::from_unix(Duration::from_secs(seconds));
         let (since, until) = (time(*at), until.map(time));
         Self {

@@ -118,7 +118,8 @@ impl Problem {
 fn remedy(code: Code, kind: ObjectKind, name: &str) -> String {
     let is_safe = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:@".contains(c));
     match (kind, code) {
-        (ObjectKind::Service, _) | (ObjectKind::Instance, Code::Maintenance | Code::SwitchoverHold | Code::MovesPaused)
+        (ObjectKind::Service, _)
+        | (ObjectKind::Instance, Code::Maintenance | Code::SwitchoverHold | Code::MovesPaused)
             if is_safe =>
         {
             code.remedy().replace("NAME", name)

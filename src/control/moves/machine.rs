@@ -323,5 +323,11 @@ fn find(moves: &mut [ActiveMove], id: u32) -> Option<&mut ActiveMove> {
 }
 
 fn moves_vips(action: OperatorAction) -> bool {
-    !matches!(action, OperatorAction::Announce | OperatorAction::ConfirmFenced | OperatorAction::Pause | OperatorAction::Service(_))
+    !matches!(
+        action,
+        OperatorAction::Announce
+            | OperatorAction::ConfirmFenced
+            | OperatorAction::Pause
+            | OperatorAction::Service(_)
+    )
 }

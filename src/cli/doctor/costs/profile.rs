@@ -248,7 +248,11 @@ impl Check {
 
     /// Returns the name of the check at `index` in the generated configuration.
     pub(super) fn name(&self, index: usize) -> String {
-        if self.kind == CheckKind::Ranking { VrrpScript::ranking_name(INSTANCE) } else { format!("check{index}") }
+        if self.kind == CheckKind::Ranking {
+            VrrpScript::ranking_name(INSTANCE)
+        } else {
+            format!("check{index}")
+        }
     }
 }
 

@@ -178,7 +178,11 @@ impl Commands {
             }
             ControlCommand::Pause { names, reason, lasts, .. } => {
                 info!("pause of automatic moves of {} requested by {by}", describe(&names));
-                (names, OperatorAction::Pause, CommandInfo { reason, is_pause: true, ..command_info(&by, lasts) })
+                (
+                    names,
+                    OperatorAction::Pause,
+                    CommandInfo { reason, is_pause: true, ..command_info(&by, lasts) },
+                )
             }
             ControlCommand::Maintenance { on: false, names, .. } => {
                 info!("end of maintenance of {} requested by {by}", describe(&names));

@@ -480,9 +480,7 @@ fn sets_admin_state(action: OperatorAction, group: ElectionGroup<'_>) -> bool {
         OperatorAction::EnterMaintenance { force: true, .. } | OperatorAction::LeaveMaintenance => true,
         OperatorAction::EnterMaintenance { .. }
         | OperatorAction::VerifiedMove { maintenance: true, .. }
-        | OperatorAction::Pause => {
-            group.admin_state() != AdminState::Maintenance
-        }
+        | OperatorAction::Pause => group.admin_state() != AdminState::Maintenance,
         OperatorAction::SwitchOver { .. }
         | OperatorAction::ForceSwitchOver { .. }
         | OperatorAction::VerifiedMove { .. }

@@ -128,7 +128,9 @@ impl Switchover {
             since: now,
             until: now + group.election_timeout(),
             final_state: command.with(AdminState::Ordinary),
-            master_state: Some(group.admin_override()).filter(AdminOverride::outlasts_moves).unwrap_or_default(),
+            master_state: Some(group.admin_override())
+                .filter(AdminOverride::outlasts_moves)
+                .unwrap_or_default(),
             is_final: false,
             split_brain: group.split_brain(),
             vip_check: None,

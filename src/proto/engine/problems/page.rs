@@ -191,9 +191,11 @@ impl ProblemView<'_> {
             AdminState::Maintenance => {
                 (Code::Maintenance, format!("{subject} is in maintenance"), self.failures(members))
             }
-            AdminState::Hold if entry.is_pause() => {
-                (Code::MovesPaused, format!("{subject} has paused its automatic moves on this node"), Vec::new())
-            }
+            AdminState::Hold if entry.is_pause() => (
+                Code::MovesPaused,
+                format!("{subject} has paused its automatic moves on this node"),
+                Vec::new(),
+            ),
             AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => {
                 (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover"), Vec::new())
             }
