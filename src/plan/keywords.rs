@@ -76,6 +76,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
             old.advert_interval.duration().as_secs_f64(),
             new.advert_interval.duration().as_secs_f64(),
         ),
+        old.listed_scripts().ne(new.listed_scripts()).then(|| "track_script".to_owned()),
     ];
     let is_unicast = [old, new].iter().any(|one| matches!(one.transport, Transport::Unicast(_)));
     let keywords = differing!(VrrpInstance, old, new, {
@@ -84,7 +85,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         preemption: "nopreempt or preempt_delay", track_source: "track_src_ip", authentication: "authentication",
         authentication_unusable: "authentication", v3_checksum_as_v2: "v3_checksum_as_v2",
         promote_secondaries: "promote_secondaries", reset_connections: "reset_connections",
-        dont_track_primary: "dont_track_primary", track_interfaces: "track_interface", track_scripts: "track_script",
+        dont_track_primary: "dont_track_primary", track_interfaces: "track_interface",
         track_files: "track_file", track_processes: "track_process", track_bfds: "track_bfd", notify: "notify*",
         announce: "garp_*", skip_check_adv_addr: "skip_check_adv_addr", lower_prio_no_advert: "lower_prio_no_advert",
         higher_prio_send_advert: "higher_prio_send_advert", owner_ignore_adverts: "owner_ignore_adverts",
@@ -94,7 +95,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         excluded: "virtual_ipaddress_excluded"
     } except {
         name, vrid, family, interface, vrf, source, own_interface, vmac_for_addresses, address_interfaces, priority,
-        advert_interval, routes, rules
+        advert_interval, routes, rules, track_scripts
     });
     [instance_identity(old, new), join(values, keywords)].concat()
 }

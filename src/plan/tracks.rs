@@ -169,8 +169,16 @@ impl<'a> Track<'a> {
 
     /// Whether the `others`, from the other configuration, include this object with the same result.
     fn is_kept(&self, others: &[Self], edit: &Edit<'_>) -> bool {
-        others.contains(self)
+        others.iter().any(|other| self.is_same(other))
             && !(matches!(self.object, Object::Check(_)) && runs_differently(self.name, edit))
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        match self.object {
+            // The weight of a `probe` line only reflects the priority, whose change is counted separately.
+            Object::Check(Some(Test::Ranking(_))) => self.name == other.name && self.object == other.object,
+            _ => self == other,
+        }
     }
 
     fn can_fault(&self) -> bool {

@@ -68,6 +68,18 @@ fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
 }
 
 #[test]
+fn a_new_priority_is_no_change_of_the_probe_line() {
+    let text = PLAIN.replace("priority 150", "priority 150;probe tcp 127.0.0.1:81");
+    for (priority, warning) in [(160, None), (140, Some("the priority of web falls"))] {
+        let plan = plan_of(&text, "priority 150", &format!("priority {priority}"), Facts::default());
+        let shown = plan.full_text();
+        assert!(shown.lines().any(|line| line.ends_with(&format!("priority 150 -> {priority}"))), "{shown}");
+        assert_eq!(plan.impacts.len(), usize::from(warning.is_some()), "{shown}");
+        assert!(warning.is_none_or(|warning| shown.contains(warning)), "{shown}");
+    }
+}
+
+#[test]
 fn mail_and_snmp_settings_are_listed_separately() {
     let text =
         format!("global_defs {{;smtp_server 10.0.0.25;notification_email {{;ops@example.com;}};}};{PLAIN}");

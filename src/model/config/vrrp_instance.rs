@@ -256,6 +256,12 @@ impl VrrpInstance {
         self.addresses.iter().map(|address| address.prefix.address())
     }
 
+    /// Iterates over the checks of `track_script` blocks, which omits those of `probe` lines.
+    pub fn listed_scripts(&self) -> impl Iterator<Item = &TrackScript> {
+        let is_ranking = |name: &str| self.is_ranked && name.ends_with(super::VrrpScript::RANKING_SUFFIX);
+        self.track_scripts.iter().filter(move |script| !is_ranking(&script.name))
+    }
+
     /// Returns all VIPs in the order in which they are added: `virtual_ipaddress`, then
     /// `virtual_ipaddress_excluded`.
     pub fn all_addresses(&self) -> impl Iterator<Item = &VirtualAddress> {

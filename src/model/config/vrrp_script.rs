@@ -50,7 +50,7 @@ pub struct VrrpScript {
 
 impl VrrpScript {
     /// The end of the name of an instance's own check.
-    const RANKING_SUFFIX: &str = "/probe";
+    pub(super) const RANKING_SUFFIX: &str = "/probe";
 
     /// Returns the name of the check for the `probe` lines of an instance.
     pub fn ranking_name(instance: &str) -> String {
