@@ -213,7 +213,7 @@ fn the_bash_script_completes_words_and_files() {
         COMP_WORDS=("$0" "$@") COMP_CWORD=$# COMP_WORDBREAKS=' =:'; _vrrpd; echo "${COMPREPLY[*]}""#;
     for (line, words, expected) in [
         ("mai", "mai", "maintenance"),
-        ("maintenance ", "maintenance ", "on off"),
+        ("maintenance ", "maintenance ", "on pause off"),
         ("check --deny=warn", "check --deny = warn", "warnings"),
         ("check a.", "check a.", "a.conf"),
         ("why -r none.pid ", "why -r none.pid ", ""),

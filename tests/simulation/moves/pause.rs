@@ -1,7 +1,6 @@
 //! `maintenance pause` on every node.
 
 use vrrpd_control::moves::MoveKind;
-use vrrpd_proto::health::Code;
 
 use super::failover::OUTAGE_LIMIT;
 use super::harness::{Cluster, FIRST, Interruption, Layout, SECOND, Service, for_adjusted_layouts};
@@ -14,7 +13,7 @@ fn shipped_pair(layout: &mut Layout) {
 }
 
 fn is_paused_everywhere(cluster: &Cluster) -> bool {
-    (0..cluster.layout().nodes).all(|node| cluster.warns(node, Code::MovesPaused))
+    (0..cluster.layout().nodes).all(|node| cluster.is_paused(node))
 }
 
 fn resume(cluster: &mut Cluster) {
@@ -36,7 +35,7 @@ fn a_failing_service_moves_the_vips_only_after_the_pause() {
 
         resume(cluster);
         cluster.wait_for_holder(secs(3), SECOND);
-        assert!(!cluster.warns(FIRST, Code::MovesPaused));
+        assert!(!cluster.is_paused(FIRST));
     });
 }
 

@@ -334,6 +334,10 @@ impl Cluster {
         self.lan.hosts()[node].has_drain_state() && !self.holders().contains(&node)
     }
 
+    pub(crate) fn is_paused(&self, node: usize) -> bool {
+        self.lan.hosts()[node].admin_states().iter().any(|(_, admin)| admin.is_pause())
+    }
+
     pub(crate) fn admin_state(&self, node: usize) -> AdminState {
         let states = self.lan.hosts()[node].admin_states().iter();
         states.map(|(_, admin)| admin.state).max().unwrap_or_default()
