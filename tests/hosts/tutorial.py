@@ -5,6 +5,7 @@ before it. The nodes install $PACKAGE. Without it, they install a small package 
 user and the example, because building the real one needs a compiler.
 """
 
+import contextlib
 import os
 import re
 import subprocess
@@ -17,6 +18,7 @@ from node import ENVIRONMENT
 from ssh import install_ssh_server
 from systemd_node import ENTER, Machine, disable_all_units
 
+PAGE = REPOSITORY / "docs/tutorial.md"
 # The only commands that do not run as written, because they need the internet, a compiler or a person.
 REPLACEMENTS = {
     "sudo apt update && sudo apt install -y build-essential libssl-dev libpcre2-dev pkg-config debhelper curl git":
@@ -161,11 +163,9 @@ def check_result(machine):
     expect(f"the cleanup leaves nothing on {machine.name}", leftovers, "")
 
 
-def tutorial(nodes):
-    steps = read_steps((REPOSITORY / "docs/tutorial.md").read_text())
-    commands = {command for step in steps for command in step.commands}
-    expect("the tutorial has every replaced command", REPLACEMENTS.keys() - commands, set())
-
+@contextlib.contextmanager
+def machines_after(steps, nodes):
+    """Yields lb1 and lb2, when the reader has followed `steps`."""
     work = nodes[0].directory
     nodes[0].copy(os.environ.get("PACKAGE") or build_small_package(work), "/srv/vrrpd_test.deb")
     host("ip neighbour flush dev lan")
@@ -182,5 +182,14 @@ def tutorial(nodes):
                 result.result()
 
         client.close()
-        check_result(lb1)
-        check_result(lb2)
+        yield lb1, lb2
+
+
+def tutorial(nodes):
+    steps = read_steps(PAGE.read_text())
+    commands = {command for step in steps for command in step.commands}
+    expect("the tutorial has every replaced command", REPLACEMENTS.keys() - commands, set())
+
+    with machines_after(steps, nodes) as machines:
+        for machine in machines:
+            check_result(machine)

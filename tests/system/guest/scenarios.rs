@@ -69,7 +69,7 @@ fn the_tutorial_works_on_two_hosts_with_systemd() {
     run_on_hosts("scenarios.py", "tutorial");
 }
 
-/// The scenarios of `pairs.py`. A pair fails over after 0.3 s, so each scenario needs the whole machine.
+/// The scenarios of `pairs.py` and `guides.py`. A pair fails over after 0.3 s, so each scenario needs the whole machine.
 mod pairs {
     macro_rules! scenarios {
         ($($name:ident),* $(,)?) => {$(
@@ -87,6 +87,16 @@ mod pairs {
         tcp_sample, tcp_playbook, tcp_planned_events, tcp_failures, tcp_variants, tcp_waiting_clients,
         haproxy_tls, nginx_tls, haproxy_details, interrupted_playbook,
         haproxy_conversion, nginx_conversion, dns_conversion, conversion_from_vrrp_2,
+    }
+
+    #[test]
+    fn guides_sample() {
+        super::run_on_hosts("guides.py", "^sample$");
+    }
+
+    #[test]
+    fn guides_remainder() {
+        super::run_on_hosts("guides.py", "^remainder$");
     }
 }
 

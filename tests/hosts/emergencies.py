@@ -1,0 +1,97 @@
+"""The procedures of docs/emergencies.md. Each function takes the tutorial's pair."""
+
+import socket
+import time
+
+from machine import VIP, expect
+from manual import Section
+
+
+def section(heading):
+    return Section("emergencies.md", heading)
+
+
+def split_brain(pair):
+    steps = section("Both nodes have the VIP")
+    for host in pair.hosts:
+        host.run("nft 'table inet cut { chain in { type filter hook input priority -10; ip protocol vrrp drop; }; }'")
+    pair.lb2.wait("master")
+    pair.wait_until_answered_by(pair.lb2)
+
+    pair.lb2.run(steps.quoted("vrrpd maintenance on --all --force --release"))
+    pair.lb1.run(steps.quoted("vrrpd announce --all"))
+    pair.wait_until_answered_by(pair.lb1)
+    for host in pair.hosts:
+        host.run("nft delete table inet cut")
+    pair.expect_no_move(lambda: pair.lb2.run(steps.quoted("vrrpd maintenance off --all")))
+
+
+def forcing_the_vip_off(pair):
+    steps = section("Forcing the VIP off this node")
+    pair.lb2.run("systemctl stop haproxy")
+    pair.lb2.wait_for_status("dead")
+    pair.lb1.attempt(steps.quoted("vrrpd maintenance on --all"))
+
+    pair.lb1.run(steps.quoted("vrrpd maintenance on --all --force --release"))
+    pair.lb2.wait("master")
+    pair.lb1.run(steps.quoted("vrrpd maintenance off --all"))
+    pair.wait_until_answered_by(pair.lb1)
+
+
+def ending_a_drain(pair):
+    steps = section("Ending a drain now")
+    with socket.create_connection((VIP, 80), timeout=5) as client:
+        client.sendall(b"GET /download HTTP/1.0\r\n\r\n")
+        client.recv(1)
+        pair.lb1.run("vrrpd switchover web")
+        pair.lb1.wait_for_status("draining")
+        expect("the backup has the VIP on lo", VIP in pair.lb1.run("ip address show dev lo"), True)
+
+        pair.lb1.run(steps.quoted("vrrpd maintenance on --all --release"))
+        expect("no connection remains", pair.lb1.run(f"ss -Htn state established src {VIP}"), "")
+    pair.expect_no_failure(lambda: pair.lb1.run(steps.quoted("vrrpd maintenance off --all")))
+
+
+def stopping_automatic_moves(pair):
+    steps = section("Stopping automatic moves")
+    for host in pair.hosts:
+        host.run(steps.quoted("vrrpd maintenance pause --all --for 1h"))
+        expect(f"{host.name} warns of the pause", host.problems(), ["moves_paused"])
+
+    pair.lb1.run("systemctl stop haproxy")
+    pair.lb2.wait_for_status("the client probe from lb2 fails")
+    # The master would give way within a second of that report.
+    time.sleep(2)
+    pair.lb1.run("vrrpd wait web master --timeout 0")
+
+    pair.lb1.run("systemctl restart vrrpd")
+    pair.wait_until_answered_by(pair.lb2)
+    pair.lb1.run("systemctl start haproxy; systemctl restart vrrpd")
+    pair.lb1.wait("verified")
+    pair.lb2.run("vrrpd wait web master --timeout 0")
+
+    for host in pair.hosts:
+        host.run(steps.quoted("vrrpd maintenance off --all"))
+    pair.wait_until_served_by(pair.lb1)
+
+
+def refused_end_of_maintenance(pair):
+    steps = section("maintenance off is refused")
+    pair.lb2.run("vrrpd maintenance on --all; systemctl stop haproxy")
+    pair.lb2.wait_for_status("FAILING")
+    expect("the refusal names the cause", "web/probe" in pair.lb2.attempt("vrrpd maintenance off --all"), True)
+    pair.lb2.run(steps.quoted("vrrpd maintenance off --all --force"))
+    expect("lb2 is out of maintenance", "maintenance" in pair.lb2.problems(), False)
+
+
+def switchover_hold(pair):
+    steps = section("The status shows switchover_hold")
+    pair.lb1.run("ufw delete allow 80/tcp")
+    pair.wait_until_answered_by(pair.lb2)
+    pair.lb1.wait_for_status("switchover_hold")
+    expect("`why` shows the reason", "client probe from lb2" in pair.lb1.run(steps.quoted("vrrpd why")), True)
+
+    pair.lb1.run("ufw allow 80/tcp")
+    pair.lb1.wait("verified")
+    pair.expect_no_failure(lambda: pair.lb1.run(steps.quoted("vrrpd switchover --back web")))
+    pair.wait_until_served_by(pair.lb1)
