@@ -6,10 +6,16 @@ use std::path::Path;
 use crate::Page;
 
 /// The pages outside `docs/reference/` that operators also look up on a node, each with its topic.
-const GUIDES: [(&str, &str); 4] = [
+const GUIDES: [(&str, &str); 10] = [
     ("docs/guides/ci.md", "checking"),
+    ("docs/guides/client-probes.md", "client-probes"),
+    ("docs/guides/draining.md", "draining"),
     ("docs/guides/failover.md", "failover"),
+    ("docs/guides/fast-handover.md", "fast-handover"),
     ("docs/guides/load-balancing.md", "load-balancing"),
+    ("docs/guides/nodes.md", "nodes"),
+    ("docs/guides/resetting-connections.md", "resetting-connections"),
+    ("docs/emergencies.md", "emergencies"),
     ("docs/troubleshooting.md", "troubleshooting"),
 ];
 

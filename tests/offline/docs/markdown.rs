@@ -3,6 +3,21 @@
 /// The width at which prose wraps.
 pub(crate) const WIDTH: usize = 120;
 
+/// The lines around the text that only the manual page has. `--help` or `vrrpd explain` print most of that text too.
+const MANUAL_PAGE_START: &str = "<!-- manual page only -->\n";
+const MANUAL_PAGE_END: &str = "<!-- end -->\n";
+
+/// Returns `page` without the text that only the manual page has.
+pub(crate) fn abridged(page: &str) -> String {
+    let mut parts = page.split(MANUAL_PAGE_START);
+    let mut text = parts.next().unwrap().to_owned();
+    for part in parts {
+        let (_, after) = part.split_once(MANUAL_PAGE_END).expect("each start has an end");
+        text += after.trim_start_matches('\n');
+    }
+    text
+}
+
 /// Fills `paragraph` to [`WIDTH`] columns. The result has no final newline.
 pub(crate) fn wrap(paragraph: &str) -> String {
     wrap_with_prefix("", paragraph)

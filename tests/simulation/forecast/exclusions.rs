@@ -1,4 +1,4 @@
-//! The only cases in which forecast and outcome may differ. docs/reference/switchover.md must list each of them.
+//! The only cases in which forecast and outcome may differ. docs/guides/nodes.md must list each of them.
 
 use super::comparison::{Comparison, Disagreement};
 use super::scenario::Fault;

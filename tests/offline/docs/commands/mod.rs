@@ -17,19 +17,21 @@ const REPEATED_PARAGRAPHS: [(&str, &str); 2] = [
     ),
     (
         "With client_probe, ",
-        "With `client_probe`, the command [verifies the move](switchover.md#verifying-a-move-with-a-client-probe), \
-         and exits with status 1 if the new master does not answer.",
+        "With `client_probe`, the command [verifies the move](../guides/client-probes.md), and \
+         exits with status 1 if the new master does not answer.",
     ),
 ];
 
-/// Returns the text of `docs/reference/commands.md`.
+/// Returns the text of `docs/reference/commands.md` and its manual page.
 pub(crate) fn page() -> String {
     let mut program = definition(ProgramName::Vrrpd);
     program.build();
     let status = program.find_subcommand("status").unwrap();
     let selection = list(status.get_arguments().filter(|arg| arg.get_help_heading().is_some()));
     let subcommands: Vec<String> = program.get_subcommands().cloned().map(subcommand).collect();
+    let summaries: Vec<String> = program.get_subcommands().map(summary).collect();
     TEMPLATE
+        .replace("{{summaries}}", &summaries.join("\n"))
         .replace("{{selection}}", &selection)
         .replace("{{subcommands}}", &subcommands.join("\n\n"))
         .replace("{{reload}}", include_str!("reload.md").trim_end())
@@ -54,6 +56,10 @@ fn subcommand(mut command: Command) -> String {
     }
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
+}
+
+fn summary(command: &Command) -> String {
+    item(&format!("`{}`: {}", command.get_name(), sentence(&command.get_about().unwrap().to_string())))
 }
 
 /// Converts a paragraph of a subcommand's help. A paragraph that the manual has elsewhere becomes a link.
@@ -85,7 +91,7 @@ fn argument(arg: &Arg) -> String {
     let short = arg.get_long().and(arg.get_short()).map(|short| format!("-{short}, ")).unwrap_or_default();
     let help = arg.get_help().unwrap().to_string();
     if help.starts_with("With --check-config:") {
-        return item(&format!("`{short}{arg}`: With `--check-config`: as for [`check`](#vrrpd-check)."));
+        return item(&format!("`{short}{arg}`: With `--check-config`: as for `check`."));
     }
     // Most defaults are part of the help text, because they are not values that clap could parse.
     let (mut help, mut default) = match help.split_once(" [default: ") {
@@ -122,11 +128,11 @@ fn sentence(help: &str) -> String {
 }
 
 #[test]
-fn the_overview_links_to_every_subcommand() {
+fn the_overview_names_every_subcommand() {
     let mut program = definition(ProgramName::Vrrpd);
     program.build();
     for name in program.get_subcommands().map(Command::get_name) {
-        assert!(TEMPLATE.contains(&format!("[`{name}`](#vrrpd-{name})")), "template.md lacks {name}");
+        assert!(TEMPLATE.contains(&format!(" `{name}`")), "template.md lacks {name}");
     }
 }
 

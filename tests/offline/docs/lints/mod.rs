@@ -4,7 +4,7 @@ use vrrpd_config::lint::{ALL, Lint, READING, failover};
 
 use crate::docs::markdown::capitalized;
 
-/// Returns the text of `docs/reference/lints.md`.
+/// Returns the text of `docs/reference/lints.md` and its manual page.
 pub(crate) fn page() -> String {
     let (outages, others): (Vec<_>, Vec<_>) = ALL.iter().partition(|lint| failover::contains(lint.code));
     let failing_problems: Vec<String> = READING

@@ -10,7 +10,7 @@ use crate::docs::repository::{find, read};
 /// A longer table cell is a paragraph, and belongs in a list or under a heading.
 const MAX_CELL_WORDS: usize = 20;
 /// Limit on the README and the pages outside `docs/dev/` together, as `wc -w` counts them.
-const MAX_MANUAL_WORDS: usize = 110_000;
+const MAX_MANUAL_WORDS: usize = 100_000;
 
 #[test]
 fn the_manual_is_short() {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-/// What the keyword has changed for one connection, or what has followed one drain. `docs/reference/switchover.md` and
+/// What the keyword has changed for one connection, or what has followed one drain. `docs/guides/draining.md` and
 /// `docs/dev/handover-internals.md` list the costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Change {
