@@ -26,6 +26,44 @@ def split_brain(pair):
     pair.expect_no_move(lambda: pair.lb2.run(steps.quoted("vrrpd maintenance off --all")))
 
 
+def broken_check(pair):
+    steps = section("No node has the VIP")
+    for host in pair.hosts:
+        host.add_above_instance("vrrp_script broken {\nscript /bin/false\n}\n")
+        host.add_to_instance("track_script {\nbroken\n}")
+        host.run("vrrpd reload")
+        host.wait("fault")
+    expect("`why` names the check", "broken" in pair.lb1.run(steps.quoted("vrrpd why")), True)
+
+    pair.lb1.replace(steps.quoted("track_script") + " {\nbroken\n}\n", "")
+    pair.lb1.run(steps.quoted("vrrpd reload"))
+    pair.wait_until_answered_by(pair.lb1)
+
+
+def rejected_reload(pair):
+    reload = section("A reload is rejected").quoted("vrrpd reload")
+
+    def commands():
+        pair.lb1.replace("priority 250", "priorty 250")
+        pair.lb1.attempt(reload)
+        pair.lb1.replace("priorty 250", "priority 250")
+        pair.lb1.run(reload)
+
+    pair.expect_no_move(commands)
+
+
+def dead_daemon(pair):
+    steps = section("The daemon is dead or hangs")
+    pair.lb1.run("kill -STOP $(cat /run/keepalived.pid)")
+    pair.lb1.run(steps.quoted("systemctl kill --signal KILL vrrpd") + "; systemctl stop vrrpd")
+    pair.wait_until_answered_by(pair.lb2)
+
+    pair.lb1.run(steps.quoted("vrrpd --clean-up"))
+    expect("lb1 has no VIP", pair.lb1.run(f"ip -o address show to {VIP}"), "")
+    pair.lb1.run("systemctl start vrrpd")
+    pair.wait_until_served_by(pair.lb1)
+
+
 def forcing_the_vip_off(pair):
     steps = section("Forcing the VIP off this node")
     pair.lb2.run("systemctl stop haproxy")
@@ -36,6 +74,20 @@ def forcing_the_vip_off(pair):
     pair.lb2.wait("master")
     pair.lb1.run(steps.quoted("vrrpd maintenance off --all"))
     pair.wait_until_answered_by(pair.lb1)
+
+
+def keeping_a_returning_node_off(pair):
+    steps = section("Keeping a returning node from taking the VIP")
+    pair.lb1.run("systemctl stop vrrpd")
+    pair.lb2.wait("master")
+
+    def commands():
+        pair.lb2.replace("priority 240", steps.quoted("priority 254"))
+        pair.lb2.run(steps.quoted("vrrpd reload"))
+        pair.lb1.run("systemctl start vrrpd")
+        pair.wait_until_served_by(pair.lb2)
+
+    expect("only lb2 has answered", pair.expect_no_failure(commands), {"lb2"})
 
 
 def ending_a_drain(pair):

@@ -60,6 +60,7 @@ fn daemon_page() -> String {
 
 fn manual_pages() -> Vec<(String, String)> {
     let unabridged = [
+        Page::new("docs/reference/codes.md", codes::page()),
         Page::new("docs/reference/commands.md", commands::page()),
         Page::new(DAEMON_PAGE, daemon_page()),
         Page::new("docs/reference/json.md", json::complete_page()),
