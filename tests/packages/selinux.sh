@@ -37,8 +37,9 @@ test_package() {
 # The other guests run on the host's file system, which has no labels.
 create_disk() {
     local root=$work/root
-    unpack_root selinux --variant=essential \
-        --include=systemd,dbus,kmod,procps,passwd,iproute2,rpm,policycoreutils,selinux-utils,ipvsadm,snmpd,snmp,mawk,mount
+    unpack_root selinux-haproxy --variant=essential \
+        --include=systemd,dbus,kmod,procps,passwd,iproute2,rpm,policycoreutils,selinux-utils,ipvsadm,snmpd,snmp,mawk,mount \
+        --include=haproxy
     isolate_root
     cp -r "$policy"/{etc,var} "$root"
     cp -r "$policy/openstack" "$work"/packages/*.noarch.rpm "$root/usr/share"

@@ -1,6 +1,6 @@
 """The configurations and scripts of the guests."""
 
-from machine import HOST, VIP
+from machine import HOST, REPOSITORY, VIP
 
 # The long interval keeps a guest on a loaded host from missing advertisements.
 INSTANCE = f"""
@@ -138,13 +138,30 @@ vrrp_takeover web {{
 }}
 """
 
+
+def from_pair(name, replacements):
+    """Returns a file of the shipped HAProxy pair, without IPv6."""
+    lines = (REPOSITORY / "examples/haproxy-pair" / name).read_text().splitlines(keepends=True)
+    text = "".join(line for line in lines if "VIP6" not in line)
+    for old, new in replacements.items():
+        assert old in text, f"{name} lacks `{old}`"
+        text = text.replace(old, new)
+    return text
+
+
 FILES = {
+    "/etc/keepalived/pair.conf": from_pair("keepalived.conf", {
+        "lb1": "node1", "advert_int 0.1": "advert_int 3", "interval 1 timeout 2": "interval 2 timeout 10"}),
+    "/etc/haproxy/haproxy.cfg": from_pair("haproxy.cfg", {
+        "192.0.2.11:8080": f"{HOST}:80", "192.0.2.12:8080": f"{HOST}:80"}),
     "/etc/keepalived/keepalived.conf": BASIC,
     "/etc/keepalived/basic.conf": BASIC,
     "/etc/keepalived/features.conf": FEATURES,
     "/etc/keepalived/cluster.conf": CLUSTER,
     "/var/lib/neutron/ha_confs/router/keepalived.conf": BASIC,
     "/etc/snmp/snmpd.conf": "master agentx\nagentaddress 127.0.0.1\nrocommunity public 127.0.0.1\n",
+    # RHEL's unit lacks this mount, which its policy denies.
+    "/etc/systemd/system/haproxy.service.d/rhel.conf": "[Service]\nBindReadOnlyPaths=\n",
     # As on RHEL, snmpd runs as root.
     "/etc/systemd/system/snmpd.service": "[Service]\nExecStart=/usr/sbin/snmpd -f\n",
 }

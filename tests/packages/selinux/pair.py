@@ -111,6 +111,20 @@ def test_cluster(master, backup):
     run_on([master, backup], "systemctl stop vrrpd && setsebool keepalived_connect_any off")
 
 
+def test_haproxy_pair(master, backup):
+    run_on([master, backup], "setsebool keepalived_connect_any on && systemctl start haproxy")
+    restart_with("pair.conf", master, backup)
+    master.eventually("the client probe passes", "vrrpd status | grep 'verified by node2'")
+    for command in "maintenance on", "maintenance off":
+        output = master.run(f"vrrpd {command} --all")
+        expect(f"`{command}` is verified ({output})", "verified by" in output, True)
+
+    master.run("systemctl stop haproxy")
+    wait_for_master(backup, master)
+    master.eventually("the other node answers", "vrrpd status | grep 'served by node2'")
+    run_on([master, backup], "systemctl stop vrrpd haproxy && setsebool keepalived_connect_any off")
+
+
 def test_neutron(node):
     # openstack-selinux has the transition from neutron_t, which keepalived needs too.
     node.run("semodule -i /usr/share/openstack/*.cil")
@@ -163,6 +177,7 @@ def test(work, _vrrpd):
     test_units(master, backup)
     test_features(master, backup)
     test_cluster(master, backup)
+    test_haproxy_pair(master, backup)
     test_neutron(backup)
     test_removal(master, backup)
     test_failed_installation(backup)
