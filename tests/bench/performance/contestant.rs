@@ -35,23 +35,9 @@ impl Contestant {
         Ok(Self { name, program, hosts: two_hosts()?, directory: tempfile::tempdir()? })
     }
 
-    /// Switches to private copies of the executable and its libraries, so that no other process shares their pages.
-    ///
-    /// The C library stays shared, as it is on any real host.
+    /// Switches to a [`private_copy`] of the program.
     pub(crate) fn use_private_copies(&mut self) -> io::Result<()> {
-        let copy = self.directory.path().join(self.name);
-        fs::copy(&self.program, &copy)?;
-        let libraries = self.directory.path().join(LIBRARIES);
-        fs::create_dir(&libraries)?;
-        let listed = Command::new("ldd").arg(&copy).output()?.stdout;
-        let listed = String::from_utf8_lossy(&listed);
-        let files = listed.split_whitespace().map(Path::new).filter(|path| path.is_absolute());
-        for file in files.filter(|file| !file.ends_with("libc.so.6")) {
-            fs::copy(file, libraries.join(file.file_name().unwrap_or_default()))?;
-        }
-        // Pages that have not been written back would count as dirty.
-        nix::unistd::sync();
-        self.program = copy;
+        self.program = private_copy(&self.program, self.name, self.directory.path())?;
         Ok(())
     }
 
@@ -85,6 +71,26 @@ impl Contestant {
     ) -> io::Result<Daemon<'a>> {
         Daemon::start(host, &self.program, directory, configuration)
     }
+}
+
+/// Copies `program` and its libraries into `directory`, so that no other process shares their pages. Returns the copy,
+/// which is called `name`.
+///
+/// The C library stays shared, as it is on any real host.
+pub(crate) fn private_copy(program: &Path, name: &str, directory: &Path) -> io::Result<PathBuf> {
+    let copy = directory.join(name);
+    fs::copy(program, &copy)?;
+    let libraries = directory.join(LIBRARIES);
+    fs::create_dir(&libraries)?;
+    let listed = Command::new("ldd").arg(&copy).output()?.stdout;
+    let listed = String::from_utf8_lossy(&listed);
+    let files = listed.split_whitespace().map(Path::new).filter(|path| path.is_absolute());
+    for file in files.filter(|file| !file.ends_with("libc.so.6")) {
+        fs::copy(file, libraries.join(file.file_name().unwrap_or_default()))?;
+    }
+    // Pages that have not been written back would count as dirty.
+    nix::unistd::sync();
+    Ok(copy)
 }
 
 pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {

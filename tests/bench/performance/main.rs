@@ -43,7 +43,7 @@ use vrrpd_test_support::keepalived;
 use crate::connections::{accept_rate, failover, long, many};
 use crate::rounds::ROUNDS;
 
-const USAGE: &str = "usage: cargo bench --bench performance -- [quick | scorecard [ipv6] [EVENT...] | \
+const USAGE: &str = "usage: cargo bench --bench performance -- [quick | scorecard [ipv6] [EVENT...] | pair_memory [FILE] | \
     outage [variants] [ROUNDS] | \
     connections [variants] [NAME...] [MOVES] | connections many [ROUNDS] | connections long | \
     accept_rate [ROUNDS] | waiting | failover [NAME...] [RUNS] | hiccups [NAME...] [COUNT] | \
@@ -55,6 +55,7 @@ const USAGE: &str = "usage: cargo bench --bench performance -- [quick | scorecar
 /// than on their own, so that they take less than two hours.
 const ALL: &[&str] = &[
     "scorecard",
+    "pair_memory",
     "outage",
     "outage variants",
     "connections",
@@ -88,6 +89,9 @@ fn main() -> ExitCode {
         ["quick"] => run_all(QUICK),
         ["scorecard", arguments @ ..] => scorecard::run(arguments),
         [scorecard::TRIAL, scenario] => scorecard::trial_main(scenario),
+        ["pair_memory"] => scorecard::memory::run(None),
+        ["pair_memory", file] => scorecard::memory::run(Some(file)),
+        [scorecard::memory::TRIAL, scenario] => scorecard::memory::trial_main(scenario),
         ["outage", "variants", rounds @ ..] => outage::run_variants(number_or(rounds, 1)?),
         ["outage", rounds @ ..] => outage::run(number_or(rounds, 3)?),
         [outage::TRIAL, scenario] => outage::trial_main(scenario),

@@ -11,4 +11,4 @@ mod usage;
 
 pub use daemon::{Daemon, LIBRARIES, daemon_arguments};
 pub use host::{Host, now, two_hosts};
-pub use usage::{cpu_time, own_cpu_time};
+pub use usage::{cpu_time, own_cpu_time, process_memory};

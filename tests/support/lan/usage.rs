@@ -50,10 +50,13 @@ impl Host {
 
     /// Sums the `smaps_rollup` field `kind` over all processes on this host, in megabytes.
     pub fn memory(&self, kind: &str) -> f64 {
-        let all = self.processes().into_iter();
-        let rollups = all.filter_map(|pid| fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok());
-        rollups.map(|text| number(&text, kind)).sum::<f64>() / 1000.0
+        self.processes().into_iter().map(|process| process_memory(process, kind)).sum()
     }
+}
+
+/// Returns the megabytes in the line `kind` of a process's `smaps_rollup`. That is zero if the process has exited.
+pub fn process_memory(process: Pid, kind: &str) -> f64 {
+    number(&fs::read_to_string(format!("/proc/{process}/smaps_rollup")).unwrap_or_default(), kind) / 1000.0
 }
 
 /// Returns the CPU time used by all threads of a process, including those that have exited. It is zero if the process

@@ -26,10 +26,15 @@ pub(super) fn daemon(program: Program, number: u8, drain_limit: u32) -> String {
         return baseline(if number == 1 { 150 } else { 100 });
     }
 
+    for_node(KEEPALIVED_CONF, number)
+        .replace("drain_connections 60", &format!("drain_connections {drain_limit}"))
+}
+
+/// Adapts a file that both nodes share to the node `number`.
+pub(super) fn for_node(shared: &str, number: u8) -> String {
     // All hosts of a lab have the same name.
     let (own, other) = if number == 1 { ("@lb1 ", "@^lb1 ") } else { ("@^lb1 ", "@lb1 ") };
-    let text = in_lab(KEEPALIVED_CONF).replace(own, "").replace(other, "# ");
-    text.replace("drain_connections 60", &format!("drain_connections {drain_limit}"))
+    in_lab(shared).replace(own, "").replace(other, "# ")
 }
 
 fn baseline(priority: u8) -> String {

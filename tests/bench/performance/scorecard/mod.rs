@@ -9,6 +9,7 @@ mod chart;
 mod clients;
 mod events;
 mod files;
+pub(crate) mod memory;
 mod node;
 mod score;
 mod site;
