@@ -64,10 +64,12 @@ def manual_failover(pair):
 
 def restarting(pair):
     steps = Section(MAINTENANCE, "Restarting vrrpd")
+    short_form = emergencies.section("Restarting vrrpd on the master")
 
     def commands():
         for node in pair.hosts:
             for command in "vrrpd maintenance on --all", "systemctl restart vrrpd", "vrrpd maintenance off --all":
+                short_form.quoted(command)
                 node.run(steps.quoted(command))
 
     pair.expect_no_failure(commands)
