@@ -156,6 +156,8 @@ impl<'a> Move<'a> {
                 return None;
             }
             (Some(Reason::Fault | Reason::AddressRemoved | Reason::Stalled | Reason::Lease), _) => true,
+            // The cause is a failed check that has lowered this node's priority.
+            (Some(Reason::HigherPriority(..)), _) if departure.is_some_and(|one| one.cause.is_some()) => true,
             (_, Reason::MasterDown(_, Some(_))) => true,
             // The first preemption may be the return of this node after a restart.
             (Some(_), Reason::Preempted(_, priority)) => priority.get() != SWITCHOVER_PRIORITY,

@@ -14,6 +14,8 @@ const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
 const SILENCE: Reason = Reason::MasterDown(Duration::from_secs(3), Some(PEER));
 const PREEMPTED: Reason = Reason::Preempted(PEER, Priority::DEFAULT);
 const OUTRANKED: Reason = Reason::HigherPriority(PEER, Priority::DEFAULT);
+/// Like [`OUTRANKED`], because a failed check has lowered this node's priority.
+const DEGRADED: Reason = Reason::HigherPriority(PEER, Priority::MAX_BACKUP);
 const RELEASE: Reason = Reason::Release(PEER);
 
 type Step = (State, Reason);
@@ -34,7 +36,7 @@ fn cache_after(start: &[Step], cycle: &[Step], times: usize) -> StateCache {
     let mut cache = cache_for(&instance("web", 51));
     cache.set_statuses(vec![("web".into(), instance_status(Backup), Vec::new())]);
     for (second, (state, reason)) in (0..).zip([start, &cycle.repeat(times)].concat()) {
-        let cause = (reason == Reason::Fault).then(|| "check haproxy failed".into());
+        let cause = [Reason::Fault, DEGRADED].contains(&reason).then(|| "check haproxy failed".into());
         cache.record_change(&InstanceTransition {
             cause,
             ..InstanceTransition::new("web".into(), at(second), state, reason)
@@ -52,9 +54,10 @@ fn problems(cache: &StateCache, seconds: u64, is_peer_flapping: bool) -> Vec<Pro
 fn the_third_unplanned_move_is_reported_with_its_reason() {
     let with_services =
         [(Backup, Reason::Services), (Fault, Reason::Fault), (Backup, Reason::Recovered), (Master, RELEASE)];
-    let cases: [(&[Step], &[Step], &str); 5] = [
+    let cases: [(&[Step], &[Step], &str); 6] = [
         (START_AS_MASTER, FAILURE, "check haproxy failed"),
         (START_AS_MASTER, &with_services, "check haproxy failed"),
+        (START_AS_MASTER, &[(Backup, DEGRADED), (Master, RELEASE)], "check haproxy failed"),
         (START_AS_MASTER, &[(Backup, OUTRANKED), (Master, PREEMPTED)], "this node preempted the MASTER"),
         (
             START_AS_MASTER,
