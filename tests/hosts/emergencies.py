@@ -116,15 +116,19 @@ def stopping_automatic_moves(pair):
     time.sleep(2)
     pair.lb1.run("vrrpd wait web master --timeout 0")
 
-    pair.lb1.run("systemctl restart vrrpd")
-    pair.wait_until_answered_by(pair.lb2)
-    pair.lb1.run("systemctl start haproxy; systemctl restart vrrpd")
-    pair.lb1.wait("verified")
-    pair.lb2.run("vrrpd wait web master --timeout 0")
-
+    # The failing node need not recover first.
     for host in pair.hosts:
         host.run(steps.quoted("vrrpd maintenance off --all"))
-    pair.wait_until_served_by(pair.lb1)
+    pair.wait_until_answered_by(pair.lb2)
+
+    for host in pair.hosts:
+        host.run(steps.quoted("vrrpd maintenance pause --all --for 1h"))
+    pair.lb2.run("systemctl stop vrrpd")
+    pair.lb1.wait("master")
+    pair.lb2.run("systemctl start vrrpd")
+    pair.wait_until_answered_by(pair.lb2)
+    for host in pair.hosts:
+        expect(f"the move has ended the pause on {host.name}", "moves_paused" in host.problems(), False)
 
 
 def refused_end_of_maintenance(pair):

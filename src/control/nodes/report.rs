@@ -97,6 +97,9 @@ pub struct InstanceReport {
     /// Whether the instance has a higher priority than `master`.
     #[serde(skip)]
     pub(crate) outranks_master: bool,
+    /// Whether automatic moves are paused.
+    #[serde(skip)]
+    pub(crate) is_paused: bool,
     /// The VIPs of `master` that the instance did not have when the last advert arrived.
     #[serde(skip)]
     pub(crate) foreign_vips: Vec<IpAddr>,

@@ -156,7 +156,7 @@ impl SwitchoverReview<'_> {
     }
 
     /// Returns the refusal for the `groups` in which `examine` finds a failure. If any is in maintenance, the others do
-    /// not matter.
+    /// not matter. A paused group has been a standby all along, so it need not be healthy.
     fn ill_health(
         &self,
         groups: &[&ElectionGroup<'_>],
@@ -168,6 +168,9 @@ impl SwitchoverReview<'_> {
 
         let mut lines = Vec::new();
         for group in groups.iter().filter(|group| is_in_maintenance(group) == ends_maintenance) {
+            if group.instances_on(self.local).any(|own| own.report.is_paused) {
+                continue;
+            }
             let reason = examine(&Rejoin::new(self.topology, group, self.local));
             lines.extend(reason.map(|reason| format!("{}: {reason}", group.name)));
         }

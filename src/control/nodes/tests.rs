@@ -102,6 +102,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         master_lacks_vips: words.contains(&"+other_vips"),
         master_not_in_peers: words.contains(&"+not_in_peers"),
         outranks_master: words.contains(&"+outranks"),
+        is_paused: words.contains(&"+paused"),
         foreign_vips: Vec::from_iter(words.contains(&"+foreign_vip").then(|| [192, 0, 2, 101].into())),
         rejects_master: words.contains(&"+rejects"),
         no_master: words.contains(&"+silence"),

@@ -160,6 +160,7 @@ pub(crate) fn node_report<'a>(
             master_lacks_vips: described.vips().next().is_some() && follows_other_vips(status),
             master_not_in_peers: status.is_master_not_in_peers,
             outranks_master: status.master.is_some_and(|(_, priority)| priority < status.priority),
+            is_paused: status.admin_override.as_ref().is_some_and(|one| one.is_pause()),
             foreign_vips: status.foreign_vips.clone(),
             rejects_master: master.is_some() && !matches!(status.adverts, AdvertStatus::From(..)),
             no_master: !is_master && shows_no_master(status),

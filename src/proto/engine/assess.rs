@@ -137,7 +137,6 @@ pub(super) fn assess(
         awaited_master: None,
         waiting: assessment.waiting,
         admin_state: AdminState::Ordinary,
-        is_paused: false,
         release_path: release_path(settings, host),
     }
 }

@@ -72,11 +72,6 @@ impl<'a> Assessor<'a> {
                 self.rank_as_unserving(slot, &mut conditions);
             }
             let id = self.instances.id(slot);
-            conditions.is_paused = self
-                .groups
-                .election_group(slot)
-                .into_iter()
-                .any(|slot| self.admin.is_paused(self.instances.id(slot)));
             conditions.abstains = self.admin.unheard().abstains(id);
             conditions.reported_master = self.admin.unheard().reported_master(id);
         }

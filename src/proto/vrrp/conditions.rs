@@ -36,8 +36,6 @@ pub struct InstanceConditions {
     pub rank: Rank,
     /// The administrative state that an operator has set.
     pub admin_state: AdminState,
-    /// Whether automatic moves are paused, so that [`AdminState::Hold`] outlasts a takeover.
-    pub is_paused: bool,
     /// The interface over which a failing master can still send priority 0; `None` if there is none.
     pub release_path: Option<ReleasePath>,
 }
@@ -62,7 +60,6 @@ impl InstanceConditions {
             priority,
             rank: Rank::Healthy,
             admin_state: AdminState::Ordinary,
-            is_paused: false,
             release_path: None,
         }
     }

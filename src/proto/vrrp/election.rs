@@ -362,7 +362,7 @@ impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant, preempted: Option<Peer>) {
         self.master.record_takeover();
         self.left = None;
-        if self.conditions.admin_state == AdminState::Hold && !self.conditions.is_paused {
+        if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
         }

@@ -16,6 +16,10 @@ fn is_paused_everywhere(cluster: &Cluster) -> bool {
     (0..cluster.layout().nodes).all(|node| cluster.is_paused(node))
 }
 
+fn is_paused_nowhere(cluster: &Cluster) -> bool {
+    !(0..cluster.layout().nodes).any(|node| cluster.is_paused(node))
+}
+
 fn resume(cluster: &mut Cluster) {
     for node in 0..cluster.layout().nodes {
         cluster.force_end_of_maintenance(node);
@@ -47,6 +51,7 @@ fn a_failing_client_probe_moves_the_vips_only_after_the_pause() {
         cluster.site.broken.insert(FIRST);
         cluster.run_for(OUTAGE_LIMIT * 2);
         assert_eq!(cluster.path(), [FIRST]);
+        assert!(is_paused_everywhere(cluster));
 
         resume(cluster);
         cluster.wait_for_holder(OUTAGE_LIMIT, SECOND);
@@ -54,45 +59,56 @@ fn a_failing_client_probe_moves_the_vips_only_after_the_pause() {
 }
 
 #[test]
-fn a_backup_still_takes_over_from_a_master_that_stops_and_the_pause_continues() {
+fn a_restart_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
     for_adjusted_layouts(72_000, 3, shipped_pair, |cluster| {
         cluster.pause();
-        cluster.interrupt(FIRST, Interruption::Restart);
-        cluster.wait_for_holder(secs(3), SECOND);
-
         cluster.set_service(SECOND, Service::Dead);
-        cluster.run_for(secs(20));
-        assert_eq!(cluster.path(), [FIRST, SECOND]);
+        cluster.run_for(secs(3));
+
+        cluster.interrupt(FIRST, Interruption::Restart);
+        cluster.run_for(secs(10));
+        assert_eq!(cluster.path(), [FIRST, SECOND, FIRST]);
+        assert!(is_paused_nowhere(cluster));
+    });
+}
+
+#[test]
+fn a_restart_of_the_backup_does_not_end_the_pause() {
+    for_adjusted_layouts(73_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        cluster.set_service(FIRST, Service::Dead);
+        for interruption in Interruption::ALL {
+            cluster.interrupt(SECOND, interruption);
+            cluster.run_for(secs(5));
+        }
+        assert_eq!(cluster.path(), [FIRST]);
         assert!(is_paused_everywhere(cluster));
     });
 }
 
 #[test]
-fn a_node_that_was_master_during_a_hiccup_does_not_preempt_afterward() {
-    for_adjusted_layouts(73_000, 3, shipped_pair, |cluster| {
+fn a_move_ends_the_pause_on_a_node_that_takes_no_part_in_it() {
+    let three_nodes = |layout: &mut Layout| {
+        layout.nodes = 3;
+        layout.follow_recipe();
+    };
+    for_adjusted_layouts(74_000, 4, three_nodes, |cluster| {
         cluster.pause();
-        cluster.tolerate_overlap(secs(2));
-        cluster.freeze(FIRST, secs(1));
-        cluster.run_for(secs(5));
-        let holder = cluster.holder();
-
-        cluster.set_service(holder, Service::Dead);
-        cluster.run_for(secs(15));
-        assert_eq!(cluster.holder(), holder);
+        cluster.interrupt(FIRST, Interruption::Restart);
+        cluster.run_for(secs(10));
+        assert!(is_paused_nowhere(cluster));
     });
 }
 
 #[test]
-fn a_switchover_moves_the_vips_and_does_not_end_the_pause() {
-    for_adjusted_layouts(74_000, 3, shipped_pair, |cluster| {
+fn a_switchover_moves_the_vips_and_ends_the_pause() {
+    for_adjusted_layouts(75_000, 3, shipped_pair, |cluster| {
         cluster.pause();
-        for (from, to) in [(FIRST, SECOND), (SECOND, FIRST)] {
-            let id = cluster.command(from, MoveKind::Switchover);
-            let outcome = cluster.outcome(id);
-            assert!(outcome.is_success(), "{outcome:?}");
-            cluster.run_for(secs(3));
-            assert_eq!(cluster.holder(), to);
-            assert!(is_paused_everywhere(cluster));
-        }
+        let id = cluster.command(FIRST, MoveKind::Switchover);
+        let outcome = cluster.outcome(id);
+        assert!(outcome.is_success(), "{outcome:?}");
+        cluster.run_for(secs(3));
+        assert_eq!(cluster.path(), [FIRST, SECOND]);
+        assert!(is_paused_nowhere(cluster));
     });
 }

@@ -179,6 +179,13 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
 }
 
 #[test]
+fn a_failing_check_does_not_delay_the_end_of_a_pause() {
+    let end = SwitchoverQuery::Rejoin { names: Vec::new(), needs_health: true };
+    assert!(matches!(end.answer(&cluster("fault +from2 a, master")), SwitchoverAnswer::Unhealthy(_)));
+    assert_eq!(end.answer(&cluster("fault +from2 +paused a, master")), SwitchoverAnswer::Unverified);
+}
+
+#[test]
 fn a_missing_member_does_not_prevent_a_switchover_that_keeps_its_vip() {
     let db = block(("db", 52, "192.0.2.101"), "");
     for (second, third) in [(grouped(), block(WEB, "")), (block(WEB, ""), db)] {

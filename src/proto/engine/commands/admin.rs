@@ -54,8 +54,8 @@ impl AdminStateTable {
         self.get(id).is_some_and(AdminOverride::is_unserving)
     }
 
-    pub(crate) fn is_paused(&self, id: InstanceId) -> bool {
-        self.get(id).is_some_and(AdminOverride::is_pause)
+    pub(crate) fn pause(&self, id: InstanceId) -> Option<&AdminOverride> {
+        self.get(id).filter(|entry| entry.is_pause())
     }
 
     pub(crate) fn has_changed(&self) -> bool {
@@ -164,6 +164,15 @@ impl AdminStateTable {
     /// Ends the hold after an operator's switchover, if the instance has one.
     pub(crate) fn end_hold(&mut self, id: InstanceId) {
         if self.get(id).is_some_and(is_operator_hold) {
+            self.set(id, &AdminOverride::default());
+        }
+    }
+
+    /// Ends the pause of the instance `name`, if it has one, because its VIPs have moved. The operator has chosen only
+    /// their former place, and the pause would keep them on a node that may be unable to serve.
+    pub(crate) fn end_pause(&mut self, id: InstanceId, name: &str) {
+        if self.pause(id).is_some() {
+            info!("({name}) pause of automatic moves ended: the VIPs have moved");
             self.set(id, &AdminOverride::default());
         }
     }
@@ -313,7 +322,7 @@ fn is_maintenance(state: &AdminOverride) -> bool {
 }
 
 fn is_operator_hold(state: &AdminOverride) -> bool {
-    state.state == AdminState::Hold && !state.outlasts_moves()
+    state.state == AdminState::Hold && !state.is_unserving() && !state.is_pause()
 }
 
 /// Whether a state outlasts the command that set it.

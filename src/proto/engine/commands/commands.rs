@@ -264,7 +264,8 @@ impl Commands {
                 return Progress::Ended(TargetOutcome::InMaintenance(group.adverts(now)));
             }
             OperatorAction::Pause => {
-                out.push(group.set_state(command.with(AdminState::Hold)));
+                let pause = AdminOverride { began_as_master: is_master, ..command.with(AdminState::Hold) };
+                out.push(group.set_state(pause));
                 return Progress::Ended(TargetOutcome::Paused);
             }
             OperatorAction::Return if group.admin_state() == AdminState::Hold => {

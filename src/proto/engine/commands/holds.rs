@@ -1,5 +1,5 @@
 //! Decides from adverts and polls when the hold after a switchover ends, resumes, or keeps an instance out of the
-//! election.
+//! election, and when a pause ends.
 
 use std::net::IpAddr;
 
@@ -34,7 +34,8 @@ impl<'a> HoldReview<'a> {
         let has_resumed = self.resume_if_overruled(slot);
         let is_heard_again = self.end_abstention_if_heard(slot);
         let has_ended = self.end_if_priority_fell(slot, earlier_master);
-        has_resumed || is_heard_again || has_ended
+        let has_moved = self.end_pause_if_moved(slot, earlier_master);
+        has_resumed || is_heard_again || has_ended || has_moved
     }
 
     /// Records that a poll shows `master` as MASTER. Returns whether that is news, for which the members must be
@@ -132,6 +133,19 @@ impl<'a> HoldReview<'a> {
             self.admin.end_hold(self.instances.id(*member));
         }
         true
+    }
+
+    fn end_pause_if_moved(&mut self, slot: Slot, earlier_master: Option<Peer>) -> bool {
+        let Some(pause) = self.admin.pause(self.instances.id(slot)) else { return false };
+        let Some(master) = self.instances[slot].election().master() else { return false };
+        let has_moved =
+            pause.began_as_master || earlier_master.is_some_and(|earlier| earlier.address != master.address);
+        if has_moved {
+            for member in self.members {
+                self.admin.end_pause(self.instances.id(*member), self.name(*member));
+            }
+        }
+        has_moved
     }
 
     fn name(&self, slot: Slot) -> &'a str {

@@ -35,7 +35,7 @@ impl OperatorCommand {
                 OperatorAction::EnterMaintenance { .. }
                     | OperatorAction::VerifiedMove { maintenance: true, .. }
             );
-        AdminOverride { state, info: self.info.clone(), master_priority: None, covers_node }
+        AdminOverride { state, info: self.info.clone(), covers_node, ..AdminOverride::default() }
     }
 }
 
@@ -150,7 +150,7 @@ pub enum OperatorAction {
     EndUnserving,
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
-    /// Keep the VIPs where they are: neither preempt nor give way, but still take over from a master that is gone.
+    /// Neither preempt nor give way, until the VIPs move for another reason.
     Pause,
     /// Leave maintenance mode and take part in the election again.
     LeaveMaintenance,
@@ -358,6 +358,9 @@ pub struct AdminOverride {
     /// Whether new instances inherit this maintenance. `--all` sets it, and it is saved only while all are in maintenance.
     #[serde(default)]
     pub covers_node: bool,
+    /// With a pause, whether the instance was MASTER at the command. Any other master then shows that the VIPs have moved.
+    #[serde(default)]
+    pub began_as_master: bool,
 }
 
 impl AdminOverride {
@@ -369,11 +372,6 @@ impl AdminOverride {
     /// Whether automatic moves are paused. That too is stored as a hold.
     pub fn is_pause(&self) -> bool {
         self.state == AdminState::Hold && self.info.is_pause
-    }
-
-    /// Whether this is a hold that continues while the instance is MASTER, and after a switchover.
-    pub(super) fn outlasts_moves(&self) -> bool {
-        self.is_unserving() || self.is_pause()
     }
 
     /// Returns a copy of this operator override with its state replaced by `state`.

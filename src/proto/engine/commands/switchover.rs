@@ -128,9 +128,7 @@ impl Switchover {
             since: now,
             until: now + group.election_timeout(),
             final_state: command.with(AdminState::Ordinary),
-            master_state: Some(group.admin_override())
-                .filter(AdminOverride::outlasts_moves)
-                .unwrap_or_default(),
+            master_state: group.unserving().unwrap_or_default(),
             is_final: false,
             split_brain: group.split_brain(),
             vip_check: None,
@@ -173,8 +171,8 @@ impl Switchover {
             _ if self.final_state.is_unserving() => MovePurpose::Failover,
             _ => MovePurpose::Switchover,
         };
-        // An operator's switchover neither shows that this node has been repaired, nor ends a pause.
-        if purpose == MovePurpose::Switchover && self.master_state.outlasts_moves() {
+        // An operator's switchover does not show that this node has been repaired.
+        if purpose == MovePurpose::Switchover && self.master_state.is_unserving() {
             self.final_state = self.master_state.clone();
         }
         info!("({}) handing the VIPs over to another node", self.name);
@@ -240,7 +238,7 @@ impl Switchover {
         prior: AdminOverride,
         out: &mut Vec<CommandEffect>,
     ) -> Self {
-        self.master_state = Some(prior).filter(AdminOverride::outlasts_moves).unwrap_or_default();
+        self.master_state = Some(prior).filter(AdminOverride::is_unserving).unwrap_or_default();
         self.begin_reclaim(self.since, ReclaimCause::Undo, !group.outranks_master(), group, out);
         self
     }

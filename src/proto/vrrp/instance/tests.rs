@@ -63,7 +63,6 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
         waiting: false,
         priority: settings.priority,
         admin_state: AdminState::Ordinary,
-        is_paused: false,
         release_path: Some(ReleasePath { interface: Some(interface) }),
     }
 }
