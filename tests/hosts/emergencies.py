@@ -29,9 +29,9 @@ def split_brain(pair):
 def broken_check(pair):
     steps = section("No node has the VIP")
     for host in pair.hosts:
-        host.add_above_instance("vrrp_script broken {\nscript /bin/false\n}\n")
+        host.add_above_instance("vrrp_script broken {\nscript /usr/bin/false\n}\n")
         host.add_to_instance("track_script {\nbroken\n}")
-        host.run("vrrpd reload")
+        host.run("vrrpd reload --force")
         host.wait("fault")
     expect("`why` names the check", "broken" in pair.lb1.run(steps.quoted("vrrpd why")), True)
 
@@ -116,8 +116,8 @@ def stopping_automatic_moves(pair):
     time.sleep(2)
     pair.lb1.run("vrrpd wait web master --timeout 0")
 
-    # The failing node need not recover first.
-    for host in pair.hosts:
+    # The failing master need not recover first.
+    for host in pair.lb1, pair.lb2:
         host.run(steps.quoted("vrrpd maintenance off --all"))
     pair.wait_until_answered_by(pair.lb2)
 
