@@ -67,7 +67,8 @@ pub(in crate::cli) enum CommandArgs {
     /// no answer by then. The daemon completes the command even if you interrupt it.
     ///
     /// `maintenance pause` keeps the VIPs where they are, whatever the health checks and client probes show. Run it on
-    /// every node. A backup still takes over from a master that stops or enters FAULT. Any move of the VIPs, or a reboot, ends the pause.
+    /// every node. A backup still takes over from a master that stops or enters FAULT. Any move of the VIPs, or a
+    /// reboot, ends the pause.
     ///
     /// `maintenance off` ends maintenance or a pause. The command waits up to 30 s for this node's
     /// health checks to pass, and is refused if they still fail. With a `nodes` line, the command is also refused if it
