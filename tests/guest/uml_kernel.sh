@@ -10,4 +10,7 @@ if grep -qw amx_tile /proc/cpuinfo; then
 fi
 directory=$1
 shift
-exec linux.uml uml_dir="$directory" "$@"
+# Each system call in the guest switches between two processes of the host. If they run on different CPUs of a virtual
+# machine, each switch must wake an idle CPU, which can make the guest ten times slower.
+cpu=$(ps -o psr= -p $$ | tr -d ' ')
+exec taskset --cpu-list "$cpu" linux.uml uml_dir="$directory" "$@"
