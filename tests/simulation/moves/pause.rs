@@ -73,6 +73,21 @@ fn a_restart_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
 }
 
 #[test]
+fn a_hiccup_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
+    for_adjusted_layouts(76_000, 3, shipped_pair, |cluster| {
+        cluster.pause();
+        cluster.set_service(SECOND, Service::Dead);
+        cluster.run_for(secs(3));
+
+        cluster.tolerate_overlap(secs(2));
+        cluster.freeze(FIRST, secs(1));
+        cluster.run_for(secs(10));
+        assert_eq!(cluster.holders(), [FIRST]);
+        assert!(is_paused_nowhere(cluster));
+    });
+}
+
+#[test]
 fn a_restart_of_the_backup_does_not_end_the_pause() {
     for_adjusted_layouts(73_000, 3, shipped_pair, |cluster| {
         cluster.pause();
