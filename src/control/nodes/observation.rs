@@ -160,7 +160,7 @@ fn observe_group(
         role,
         admin: members.iter().map(|one| one.own().admin).max().unwrap_or_default(),
         is_unserving: members.iter().any(|one| one.own().is_unserving),
-        is_paused: members.iter().any(|one| one.own().is_paused),
+        is_paused: members.iter().any(|one| one.report().is_paused),
         fails_own_test: members.iter().any(|one| one.report().fails_own_test()),
         holder_serves_others: holder_serves_others(members),
         has_no_master: holder.is_none() && members.iter().all(|one| one.report().no_master),

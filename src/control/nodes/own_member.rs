@@ -23,7 +23,6 @@ const MAX_ACTIONABLE_AGE: TimeDelta = TimeDelta::milliseconds(1500);
 pub(crate) struct OwnInstance {
     pub(crate) admin: AdminState,
     pub(crate) is_unserving: bool,
-    pub(crate) is_paused: bool,
     /// Whether it is unserving until its own test has passed for long enough.
     pub(crate) awaits_own_test: bool,
     /// Whether its priority, apart from the rank unserving, exceeds that of the master; `None` if it hears no master.

@@ -25,7 +25,6 @@ pub(super) fn own_instances(cache: &StateCache) -> HashMap<String, OwnInstance> 
         let instance = OwnInstance {
             admin: status.admin_override.as_ref().map(|admin| admin.state).unwrap_or_default(),
             is_unserving: unserving.is_some(),
-            is_paused: status.admin_override.as_ref().is_some_and(|admin| admin.is_pause()),
             awaits_own_test: unserving.is_some_and(|admin| admin.info.own_test_failed),
             outranks_master,
             preempts_at_once: described.preempts_at_once,

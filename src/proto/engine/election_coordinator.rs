@@ -176,11 +176,8 @@ impl ElectionCoordinator {
         self.instances.record_transition(slot, cx.now);
 
         if state == State::Master {
-            cx.operator.admin_mut().record_takeover(cx.now, id);
-            // A master that resumes after an upgrade comes from INIT.
-            if before.state == State::Backup {
-                cx.operator.admin_mut().end_pause(id, &self.instances[slot].settings().name);
-            }
+            let name = &self.instances[slot].settings().name;
+            cx.operator.admin_mut().record_takeover(cx.now, id, name, before.state);
             if before.state != State::Master {
                 self.search_if_master_fell_silent(slot, cx.now);
             }

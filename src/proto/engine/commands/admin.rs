@@ -13,7 +13,7 @@ use super::weights::degraded_priorities;
 use crate::engine::InstanceRef;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::InstanceTable;
-use crate::vrrp::{AdminState, InstanceId, Slot};
+use crate::vrrp::{AdminState, InstanceId, Slot, State};
 
 /// For how long after a takeover the hold that it has ended can resume. That exceeds the verification of a move.
 const HOLD_RESUME_TIME: Duration = Duration::from_secs(120);
@@ -143,11 +143,15 @@ impl AdminStateTable {
         }
     }
 
-    /// Ends the hold of an instance that has become MASTER.
-    pub(crate) fn record_takeover(&mut self, now: Instant, id: InstanceId) {
+    /// Ends the hold or the pause of the instance `name`, which has become MASTER.
+    pub(crate) fn record_takeover(&mut self, now: Instant, id: InstanceId, name: &str, earlier: State) {
         if let Some(hold) = self.get(id).filter(|entry| is_operator_hold(entry)).cloned() {
             self.end_hold(id);
             self.ended_holds.insert(id, (hold, now));
+        }
+        // A master that resumes after an upgrade comes from INIT.
+        if earlier == State::Backup {
+            self.end_pause(id, name);
         }
     }
 

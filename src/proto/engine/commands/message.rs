@@ -358,7 +358,7 @@ pub struct AdminOverride {
     /// Whether new instances inherit this maintenance. `--all` sets it, and it is saved only while all are in maintenance.
     #[serde(default)]
     pub covers_node: bool,
-    /// With a pause, whether the instance was MASTER at the command. Any other master then shows that the VIPs have moved.
+    /// Whether the instance was MASTER when its pause began. Any other master then shows that the VIPs have moved.
     #[serde(default)]
     pub began_as_master: bool,
 }
