@@ -73,7 +73,7 @@ fn a_restart_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
 }
 
 #[test]
-fn a_hiccup_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
+fn a_hiccup_of_the_master_ends_the_pause_of_the_backup() {
     for_adjusted_layouts(76_000, 3, shipped_pair, |cluster| {
         cluster.pause();
         cluster.set_service(SECOND, Service::Dead);
@@ -83,6 +83,13 @@ fn a_hiccup_of_the_master_does_not_leave_the_vips_on_a_dead_backup() {
         cluster.freeze(FIRST, secs(1));
         cluster.run_for(secs(10));
         assert_eq!(cluster.holders(), [FIRST]);
+        assert!(!cluster.is_paused(SECOND));
+
+        // A master that has stayed MASTER still has its pause, which must not keep the VIPs there.
+        cluster.set_service(SECOND, Service::Up);
+        cluster.set_service(FIRST, Service::Dead);
+        cluster.wait_for_holder(secs(3), SECOND);
+        cluster.run_for(secs(1));
         assert!(is_paused_nowhere(cluster));
     });
 }
