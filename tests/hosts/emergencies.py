@@ -27,17 +27,38 @@ def split_brain(pair):
 
 
 def broken_check(pair):
-    steps = section("No node has the VIP")
+    steps = section("A health check gives false alarms")
     for host in pair.hosts:
         host.add_above_instance("vrrp_script broken {\nscript /usr/bin/false\n}\n")
         host.add_to_instance("track_script {\nbroken\n}")
         host.run("vrrpd reload --force")
         host.wait("fault")
-    expect("`why` names the check", "broken" in pair.lb1.run(steps.quoted("vrrpd why")), True)
+    why = section("No node has the VIP").quoted("vrrpd why")
+    expect("`why` names the check", "broken" in pair.lb1.run(why), True)
 
     pair.lb1.replace(steps.quoted("track_script") + " {\nbroken\n}\n", "")
     pair.lb1.run(steps.quoted("vrrpd reload"))
     pair.wait_until_answered_by(pair.lb1)
+
+
+def broken_probe(pair):
+    steps = section("A health check gives false alarms")
+    pair.lb1.replace("127.0.0.1:8008/health", "127.0.0.1:9/health")
+    pair.lb1.run("vrrpd reload --force")
+    pair.wait_until_answered_by(pair.lb2)
+
+    for host in pair.hosts:
+        host.delete_lines(steps.quoted("probe"))
+        host.run(steps.quoted("vrrpd reload"))
+    pair.wait_until_served_by(pair.lb1)
+
+
+def moving_the_vip(pair):
+    switchover = section("Moving the VIP, or moving it back").quoted("vrrpd switchover web")
+    pair.lb1.run(switchover)
+    pair.wait_until_served_by(pair.lb2)
+    pair.lb2.run(switchover)
+    pair.wait_until_served_by(pair.lb1)
 
 
 def rejected_reload(pair):

@@ -343,8 +343,8 @@ def starting_a_service_with_the_vip(pair):
 SAMPLE = [emergencies.stopping_automatic_moves, emergencies.ending_a_drain, manual_failover, previewing, probing_a_url,
           starting_a_service_with_the_vip]
 REMAINDER = [emergencies.split_brain, emergencies.forcing_the_vip_off, emergencies.refused_end_of_maintenance,
-             emergencies.broken_check, emergencies.rejected_reload, emergencies.dead_daemon,
-             emergencies.keeping_a_returning_node_off, emergencies.switchover_hold,
+             emergencies.broken_check, emergencies.broken_probe, emergencies.rejected_reload, emergencies.dead_daemon,
+             emergencies.moving_the_vip, emergencies.keeping_a_returning_node_off, emergencies.switchover_hold,
              patching, restarting, renumbering_a_vip, preparing_a_third_node,
              changing_a_shared_setting, running_a_weighted_script, tracking_a_process, monitoring, paging,
              signing_advertisements, permitting_operators, preventing_failback, running_active_active,
