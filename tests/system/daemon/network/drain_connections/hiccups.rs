@@ -89,6 +89,9 @@ fn why_names_a_pause_that_has_changed_no_state_even_without_the_keyword() {
     let worker = pair.nodes[0].worker().unwrap();
     kill(worker, Signal::SIGSTOP).unwrap();
     wait_for_takeover(&pair);
+    // If the process was stopped with an advert still unsent, it measures a pause that is one interval shorter.
+    let is_replaced = || pair.nodes[1].has_address(pair.protocol.vip());
+    pair.lab.assert_holds(pair.protocol.interval(), "node 2 holds the VIP", is_replaced);
     kill(worker, Signal::SIGCONT).unwrap();
     pair.wait_for_master(0);
 
