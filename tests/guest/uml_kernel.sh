@@ -12,5 +12,5 @@ directory=$1
 shift
 # Each system call in the guest switches between two processes of the host. If they run on different CPUs of a virtual
 # machine, each switch must wake an idle CPU, which can make the guest ten times slower.
-cpu=$(ps -o psr= -p $$ | tr -d ' ')
+cpu=$(cut -d ' ' -f 39 /proc/self/stat)  # The CPU that the scheduler has just chosen.
 exec taskset --cpu-list "$cpu" linux.uml uml_dir="$directory" "$@"
