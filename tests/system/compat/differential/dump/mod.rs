@@ -96,8 +96,9 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
     std::thread::scope(|scope| {
         for _ in 0..DAEMONS {
             scope.spawn(|| {
-                enter_network();
                 while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    // A daemon removes its interface's address if the configuration lists that address as a VIP.
+                    enter_network();
                     let (fields, errors) = compare_file(lab, file);
                     let mut outcome = outcome.lock().unwrap();
                     outcome.0 += fields;
