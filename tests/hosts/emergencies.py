@@ -54,10 +54,10 @@ def broken_probe(pair):
 
 
 def moving_the_vip(pair):
-    switchover = section("Moving the VIP, or moving it back").quoted("vrrpd switchover web")
-    pair.lb1.run(switchover)
-    pair.wait_until_served_by(pair.lb2)
-    pair.lb2.run(switchover)
+    steps = section("Moving the VIP, or moving it back")
+    pair.lb1.run(steps.quoted("vrrpd switchover web"))
+    pair.wait_until_answered_by(pair.lb2)
+    pair.lb1.run(steps.quoted("vrrpd switchover --back web"))
     pair.wait_until_served_by(pair.lb1)
 
 
