@@ -4,6 +4,7 @@ use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
@@ -137,14 +138,31 @@ async fn server_without_tls_fails_with_a_reason() {
     }
 }
 
+async fn read_client_hello(stream: &mut TcpStream) -> Vec<u8> {
+    let mut header = [0; 5];
+    stream.read_exact(&mut header).await.unwrap();
+    let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
+    stream.read_exact(&mut hello).await.unwrap();
+    hello
+}
+
+/// With the host's OpenSSL, the host's settings select the key shares, as they do for keepalived.
+#[cfg(feature = "vendored")]
 #[tokio::test]
-async fn old_server_gets_a_short_hello_and_needs_no_secure_renegotiation() {
+async fn vendored_openssl_sends_a_short_hello() {
     let (endpoint, task) = server(|mut stream| async move {
-        let mut header = [0; 5];
-        stream.read_exact(&mut header).await.unwrap();
-        let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
-        stream.read_exact(&mut hello).await.unwrap();
-        assert!(hello.len() < 1000, "{}", hello.len());
+        let length = read_client_hello(&mut stream).await.len();
+        assert!(length < 1000, "the ClientHello has {length} bytes");
+    })
+    .await;
+    check_url(&endpoint, probe(None, "x")).await;
+    task.await.unwrap();
+}
+
+#[tokio::test]
+async fn old_server_needs_no_secure_renegotiation() {
+    let (endpoint, task) = server(|mut stream| async move {
+        read_client_hello(&mut stream).await;
         // A ServerHello for TLS 1.0 and AES128-SHA, without extensions.
         let reply = [&[22, 3, 1, 0, 42, 2, 0, 0, 38, 3, 1][..], &[7; 32], &[0, 0, 0x2f, 0]].concat();
         stream.write_all(&reply).await.unwrap();
