@@ -97,8 +97,6 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
         for _ in 0..DAEMONS {
             scope.spawn(|| {
                 while let Some(file) = files.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    // A daemon removes its interface's address if the configuration lists that address as a VIP.
-                    enter_network();
                     let (fields, errors) = compare_file(lab, file);
                     let mut outcome = outcome.lock().unwrap();
                     outcome.0 += fields;
@@ -117,6 +115,8 @@ fn vrrp_dump(dumps: &str) -> &str {
 }
 
 fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
+    // Each daemon gets a new network, because it removes an interface's address that is also one of its VIPs.
+    enter_network();
     let path = format!("{DIRECTORY}/{}.conf", file.id);
     let request = Request {
         file: Path::new(&path),
@@ -143,6 +143,7 @@ fn compare_file(lab: &Lab, file: &File) -> (usize, Vec<String>) {
     if model.instances.is_empty() && !model.bfd_instances.is_empty() {
         return (fields, unexplained(&file.id, &bfd_differences));
     }
+    enter_network();
     let ours = match daemon::dump_of(Path::new(env!("CARGO_BIN_EXE_vrrpd")), conf, false) {
         Ok(text) => text,
         Err(NoDump { log }) => return (0, vec![format!("{}: vrrpd does not run:\n{log}", file.id)]),
