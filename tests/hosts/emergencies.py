@@ -33,7 +33,7 @@ def broken_check(pair):
         host.add_to_instance("track_script {\nbroken\n}")
         host.run("vrrpd reload --force")
         host.wait("fault")
-    why = section("No node has the VIP").quoted("vrrpd why")
+    why = section("A node is in FAULT").quoted("vrrpd why")
     expect("`why` names the check", "broken" in pair.lb1.run(why), True)
 
     pair.lb1.replace(steps.quoted("track_script") + " {\nbroken\n}\n", "")
@@ -50,14 +50,6 @@ def broken_probe(pair):
     for host in pair.hosts:
         host.delete_lines(steps.quoted("probe"))
         host.run(steps.quoted("vrrpd reload"))
-    pair.wait_until_served_by(pair.lb1)
-
-
-def moving_the_vip(pair):
-    steps = section("Moving the VIP, or moving it back")
-    pair.lb1.run(steps.quoted("vrrpd switchover web"))
-    pair.wait_until_answered_by(pair.lb2)
-    pair.lb1.run(steps.quoted("vrrpd switchover --back web"))
     pair.wait_until_served_by(pair.lb1)
 
 
@@ -103,7 +95,7 @@ def keeping_a_returning_node_off(pair):
     pair.lb2.wait("master")
 
     def commands():
-        pair.lb2.replace("priority 240", steps.quoted("priority 254"))
+        pair.lb2.replace("priority 240", steps.quoted("priority 251"))
         pair.lb2.run(steps.quoted("vrrpd reload"))
         pair.lb1.run("systemctl start vrrpd")
         pair.wait_until_served_by(pair.lb2)

@@ -52,6 +52,9 @@ def patching(pair):
 
 def manual_failover(pair):
     steps = Section(MAINTENANCE, "Moving a VIP to the other node (manual failover)")
+    short_form = emergencies.section("Moving the VIP, or moving it back")
+    short_form.quoted("vrrpd switchover web")
+    short_form.quoted("vrrpd switchover --back web")
 
     def commands():
         run_as_shown(pair.lb1, steps, "vrrpd switchover web")
@@ -344,7 +347,7 @@ SAMPLE = [emergencies.stopping_automatic_moves, emergencies.ending_a_drain, manu
           starting_a_service_with_the_vip]
 REMAINDER = [emergencies.split_brain, emergencies.forcing_the_vip_off, emergencies.refused_end_of_maintenance,
              emergencies.broken_check, emergencies.broken_probe, emergencies.rejected_reload, emergencies.dead_daemon,
-             emergencies.moving_the_vip, emergencies.keeping_a_returning_node_off, emergencies.switchover_hold,
+             emergencies.keeping_a_returning_node_off, emergencies.switchover_hold,
              patching, restarting, renumbering_a_vip, preparing_a_third_node,
              changing_a_shared_setting, running_a_weighted_script, tracking_a_process, monitoring, paging,
              signing_advertisements, permitting_operators, preventing_failback, running_active_active,
