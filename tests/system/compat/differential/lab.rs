@@ -96,10 +96,13 @@ impl Lab {
 pub(crate) fn enter_network() {
     namespace::enter_new_network();
     run("ip", &["link", "set", "lo", "up"]);
+    let mut number = 0;
     for [(one, one_address), (other, other_address)] in VETH_PAIRS {
         run("ip", &["link", "add", one, "type", "veth", "peer", "name", other]);
         for (name, address) in [(one, one_address), (other, other_address)] {
-            run("ip", &["link", "set", name, "up"]);
+            // With a fixed MAC address, the link-local address is the same in every namespace.
+            number += 1;
+            run("ip", &["link", "set", name, "address", &format!("02:00:00:00:00:{number:02x}"), "up"]);
             run("ip", &["address", "add", address, "dev", name]);
         }
     }
