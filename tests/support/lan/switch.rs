@@ -5,6 +5,7 @@ use std::io;
 use rtnetlink::{LinkBridge, LinkUnspec};
 
 use super::host::{Host, index_of, new_hosts};
+use crate::command::ip;
 
 const BRIDGE: &str = "switch";
 
@@ -35,7 +36,12 @@ impl Switch {
 
     /// Sets the carrier of the host's interface. The other hosts are not affected.
     pub fn set_carrier(&self, host: &Host, up: bool) -> io::Result<()> {
-        self.0.set_link(&port(host), up).map(|_| ())
+        self.0.set_link(&port(host), up)?;
+        // Linux can defer the change for a second after one in any other namespace. A query of the port applies it.
+        self.on_port(host, |port| {
+            ip(&format!("link show {port}"));
+            Ok(())
+        })
     }
 
     /// Connects the host's port to the bridge or isolates it. The host keeps its carrier either way.
